@@ -6,9 +6,9 @@ using DistDb.Node.Storage;
 namespace DistDb.Node.Replication;
 
 /// <summary>
-/// Keeps the archive from filling a disk (ADR 40). Only a backup lets the archive shrink, and no client can delete it. So new data must
-/// leave room for the next backup, and the databases that have written most to the archive must leave more than the others. Thread safe,
-/// except for <see cref="Measure"/>.
+/// Keeps the archive from filling a disk (ADR 40). Only a backup lets the archive shrink, and no client can delete it. New data must
+/// therefore leave room for the next backup, and the databases that have written most to the archive must leave more than the others.
+/// Thread safe, except for <see cref="Measure"/>.
 /// </summary>
 /// <param name="archiveDisk">The account of the archive's directory.</param>
 internal sealed class ArchiveRoom(LogArchiveOptions options, RaftStorage log, DatabaseSet databases, DiskAccount archiveDisk)
@@ -128,8 +128,8 @@ internal sealed class ArchiveRoom(LogArchiveOptions options, RaftStorage log, Da
     }
 
     /// <summary>
-    /// A backup must leave one reserve more than a write, and half a reserve is for deletes. A disk never keeps more than the archive has
-    /// taken from it: if the databases have filled it, deleting data helps.
+    /// A backup must leave one reserve more than a write, and half a reserve is for deletes. A disk never keeps more free than the archive
+    /// has taken from it, because if the databases have filled the disk, deleting data helps.
     /// </summary>
     private static void Keep(DiskAccount disk, long heldBytes, long neededBytes) =>
         disk.KeptBytes = Math.Min(heldBytes, neededBytes + (3 * disk.Room.ReserveBytes / 2));
@@ -159,7 +159,7 @@ internal sealed class ArchiveRoom(LogArchiveOptions options, RaftStorage log, Da
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {
-            // The directory does not exist yet, or its share is missing. Its owner reports that.
+            // The directory does not exist yet, or its network share is missing. The component that owns the directory reports that.
             return null;
         }
     }

@@ -21,7 +21,7 @@ internal sealed partial class ChecksumUpgrade(NodeFolder folder, SqliteExtension
 
     /// <summary>Rewrites the databases that need it. They must be closed.</summary>
     /// <exception cref="IOException">The disk has failed.</exception>
-    /// <exception cref="RaftStorageException">The same, in the log.</exception>
+    /// <exception cref="RaftStorageException">The disk has failed while the log was being written.</exception>
     public void Run(RaftStorage log)
     {
         var marker = Path.Combine(folder.Path, MarkerName);
@@ -29,7 +29,7 @@ internal sealed partial class ChecksumUpgrade(NodeFolder folder, SqliteExtension
         {
             RequireNoDifferences();
 
-            // The format must change before any database does, so that DistDb 0.6 refuses this folder.
+            // The format must change before any database does, so that DistDb 0.6 refuses this directory.
             DurableFile.Write(marker, "");
             log.RaiseFormat(LogHeader.ChecksumFormat);
         }

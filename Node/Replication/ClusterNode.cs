@@ -41,7 +41,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
     private readonly CancellationTokenSource _stop = new();
 
     /// <summary>Opens this node's files. Nothing runs until the service starts.</summary>
-    /// <exception cref="NodeLockedException">Another process uses the folder.</exception>
+    /// <exception cref="NodeLockedException">Another process uses the directory.</exception>
     /// <exception cref="RaftStorageException">The log cannot be opened.</exception>
     /// <exception cref="StorageFailedException">The database cannot be opened.</exception>
     public ClusterNode(

@@ -30,7 +30,7 @@ internal sealed class ClusterTopology(
     /// <inheritdoc cref="AppliedState.Timeline"/>
     public Timeline? Timeline => applied.Timeline;
 
-    /// <summary>The master. It alone can restore databases, and unless the policy says otherwise, change the schema.</summary>
+    /// <summary>The master. Only the master can restore databases and, unless the policy says otherwise, change the schema.</summary>
     public NodeId Master => applied.Rules.Master;
 
     /// <summary>Which nodes accept schema changes.</summary>

@@ -49,7 +49,8 @@ internal sealed class ContentPinner(
             return databases.Pin(index.Value, Includes);
         }
 
-        // While a snapshot waits for a slow lane, it keeps all files open that the other lanes change. So the first wait is without one.
+        // While a snapshot waits for a slow lane, it keeps all files open that the other lanes change. The first wait therefore happens
+        // without a snapshot.
         var (started, deadline) = (time.GetTimestamp(), time.DeadlineAfter(waitMax));
         while (await ReachAsync(lanes, LogIndex.Max(minIndex, position.Dispatched), deadline, cancellationToken))
         {
@@ -68,7 +69,7 @@ internal sealed class ContentPinner(
             {
                 if (isReached)
                 {
-                    // First, because a stopped lane may continue at any moment.
+                    // This comes first, because a stopped lane may continue at any moment.
                     content.Unreached = name is null ? position.FindBehind(new(content.Index)) : [];
                     content.Complete(name is null || isOfCluster ? null : [name]);
                 }

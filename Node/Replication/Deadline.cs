@@ -1,7 +1,7 @@
 namespace DistDb.Node.Replication;
 
 /// <summary>
-/// A point in time by which something must be done, on a monotonic clock. The default never passes, and supports nothing else.
+/// A point in time by which something must be done, on a monotonic clock. The default value never passes, and supports no other operation.
 /// </summary>
 internal readonly struct Deadline(TimeProvider time, long tickMs)
 {
@@ -25,7 +25,7 @@ internal readonly struct Deadline(TimeProvider time, long tickMs)
 
     public Deadline Plus(TimeSpan duration) => new(Time, _tickMs + (long)duration.TotalMilliseconds);
 
-    /// <summary>The linked sources of .NET cannot use another clock than the machine's.</summary>
+    /// <summary>The linked sources of .NET can only use the machine's clock.</summary>
     private sealed class LinkedSource : CancellationTokenSource
     {
         private readonly CancellationTokenRegistration _first;

@@ -10,8 +10,8 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication;
 
 /// <summary>
-/// Watches the room on this node's disk, and on those of the other voters (ADR 40). It tells the leader how much a majority can apply, and
-/// the operator when this disk is full. Thread safe, except for <see cref="Sweep"/>.
+/// Monitors the free space on this node's disk and on the disks of the other voters (ADR 40). It tells the leader how much a majority can
+/// still apply, and tells the operator when this disk is full. Thread safe, except for <see cref="Sweep"/>.
 /// </summary>
 internal sealed partial class DiskMonitor(
     NodeId self,
@@ -52,8 +52,8 @@ internal sealed partial class DiskMonitor(
     public bool IsHanging => disk.Watch.IsHanging;
 
     /// <summary>
-    /// On the leader, the room of the follower that has least among those which a majority needs. Null if this node is a majority alone,
-    /// or does not know enough of the others.
+    /// On the leader, the free space of the fullest follower among those that are needed for a majority. Null if this node is a majority by
+    /// itself, or has too little information about the other nodes.
     /// </summary>
     public DiskRoom? FollowerRoom => _follower?.At(disk.GrowthBytes);
 
@@ -76,7 +76,7 @@ internal sealed partial class DiskMonitor(
     /// <param name="applied">The last entry that all lanes have applied.</param>
     public DiskReport Report(LogIndex applied)
     {
-        // The leader subtracts the entries after that one, so those that are being applied must not count here too.
+        // The leader subtracts the entries after the last applied one, so entries that are being applied must not be counted here as well.
         var room = disk.Room;
         return new(room.FreeBytes + disk.UncommittedBytes, room.ReserveBytes, room.IsStalled, applied, room.KeptBytes);
     }
@@ -97,7 +97,7 @@ internal sealed partial class DiskMonitor(
         var (room, now) = (disk.Sweep(), time.GetTickMs());
         Log(room, now);
 
-        // In this order, so that the growth is not from a later entry.
+        // Read them in this order, so that the growth does not come from a later entry.
         var (growth, index) = (disk.GrowthBytes, lastIndex());
         if (_samples.Count == 0 || _samples[^1].GrowthBytes != growth)
         {
@@ -176,7 +176,10 @@ internal sealed partial class DiskMonitor(
     [LoggerMessage(EventId = 458, Level = LogLevel.Information, Message = "The disk of {Folder} has enough space again: {Free} free.")]
     private partial void LogRoomy(string folder, string free);
 
-    /// <summary>A follower's room, from a report that is up to a quarter of a second old, and from its lag even older.</summary>
+    /// <summary>
+    /// An estimate of a follower's free space. It is based on a report that is up to a quarter of a second old, and that is effectively
+    /// even older if the follower lags.
+    /// </summary>
     /// <param name="Reported">The room in the report.</param>
     /// <param name="GrowthBytes">This node's <see cref="DiskAccount.GrowthBytes"/> at the last entry that the follower had applied.</param>
     private sealed record Estimate(DiskRoom Reported, long GrowthBytes)

@@ -4,9 +4,10 @@ using DistDb.Node.Replication.Consensus;
 namespace DistDb.Node.Replication;
 
 /// <summary>
-/// Finds out whether a disk is busy or dead while a file operation takes long: it has the log written. On a busy disk, that write ends. On
-/// a dead one, it stops the Raft loop, so the heartbeats end after a second and another node leads (<see cref="HeartbeatRepeater"/>).
-/// Without it, a leader whose write waits for a database's file would never touch its log, and would lead for ever.
+/// Determines whether a disk is busy or dead when a file operation takes a long time, by forcing a write to the log. On a busy disk, that
+/// write completes. On a dead disk, it blocks the Raft loop, so the heartbeats stop after a second and another node becomes the leader
+/// (<see cref="HeartbeatRepeater"/>). Without the probe, a leader whose write is waiting for a database file would never touch its log, and
+/// would remain the leader forever.
 /// <para>It has its own timer, because the other periodic work uses the disk.</para>
 /// </summary>
 internal sealed partial class DiskProbe : IDisposable

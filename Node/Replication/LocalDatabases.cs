@@ -7,10 +7,10 @@ using DistDb.Node.Replication.Writes;
 namespace DistDb.Node.Replication;
 
 /// <summary>
-/// What any thread may ask about this node's databases. Requests get this instead of the <see cref="DatabaseSet"/>, most of whose members
-/// only the workers may call.
+/// Provides the information about this node's databases that any thread may read. Requests use this class instead of the
+/// <see cref="DatabaseSet"/>, because only the workers may call most of its members.
 /// </summary>
-/// <param name="scratchFolder">The folder for temporary files.</param>
+/// <param name="scratchFolder">The directory for temporary files.</param>
 internal sealed class LocalDatabases(DatabaseSet databases, AppliedState applied, NodeAvailability availability, string scratchFolder)
 {
     /// <summary>All databases that clients can see, sorted by name. Each call copies them; see <see cref="Contains"/>.</summary>

@@ -28,7 +28,8 @@ internal static class LogEntries
 
     /// <summary>
     /// Refuses a log that begins with entries of an unsupported protocol. This node may have applied them already, but a new member would
-    /// receive them too. Now the operator can still remove them with the previous release, which is impossible after the upgrade.
+    /// receive them too. At this point the operator can still remove them with the previous release, which is no longer possible after the
+    /// upgrade.
     /// </summary>
     /// <exception cref="OutdatedDataException">The log contains such an entry.</exception>
     public static void RequireSupportedEntries(this ILogStore log)

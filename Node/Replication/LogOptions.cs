@@ -53,15 +53,21 @@ internal sealed record LogOptions
                 (options, value) => options with { TailBytesMax = value }
             );
 
-    /// <summary>Do that also when the log has grown by this many bytes. A thousand entries of an import would take gigabytes.</summary>
+    /// <summary>
+    /// A checkpoint is also taken when the log has grown by this many bytes, because a thousand entries of an import would take gigabytes.
+    /// </summary>
     public const long CheckpointBytes = 32 << 20;
 
     /// <summary>About 100,000 small writes. With more of them, copying a small database would be faster.</summary>
     private const long TailBytesMin = 16 << 20;
 
-    /// <summary>The bytes of entries to keep: a tenth of the data, because executing them takes longer than copying as much.</summary>
+    /// <summary>
+    /// The bytes of entries to keep: a tenth of the data, because executing them takes longer than copying the same amount of data.
+    /// </summary>
     /// <param name="dataBytes">The size of all databases.</param>
-    /// <param name="roomBytes">The space that the log may use, including what it has. Its <see cref="KeptTails"/> must fit.</param>
+    /// <param name="roomBytes">
+    /// The space that the log may use, including what it already uses. Its <see cref="KeptTails"/> must fit.
+    /// </param>
     /// <param name="scale">Reduces a size on a small disk.</param>
     public long TailBytesFor(long dataBytes, long roomBytes, Func<long, long> scale) =>
         Math.Min(scale(TailBytesMax), Math.Max(scale(TailBytesMin), Math.Min(dataBytes / 10, roomBytes / (2 * KeptTails))));

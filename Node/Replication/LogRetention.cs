@@ -21,7 +21,7 @@ internal sealed partial class LogRetention(
     ILogger logger
 )
 {
-    /// <summary>How often the entries that were kept for someone are looked at again. Each truncation costs a sync.</summary>
+    /// <summary>How often truncation is retried for entries that had to be kept. Each truncation costs a sync.</summary>
     private const long RetryMs = 1000;
 
     private readonly Lock _lock = new();
@@ -34,7 +34,7 @@ internal sealed partial class LogRetention(
     public long TailBytes =>
         options.TailBytesFor(Interlocked.Read(ref _dataBytes), log.Disk.Room.BytesFor(DiskUse.Temporary) + log.EntryBytes, log.Disk.Scale);
 
-    /// <summary>All files have an entry on disk.</summary>
+    /// <summary>Notes that all files contain this entry on disk.</summary>
     public void OnCheckpoint(LogIndex index)
     {
         Interlocked.Exchange(ref _dataBytes, databases.TotalByteCount);

@@ -28,9 +28,9 @@ internal sealed class MemberHoldings(
     private bool IsVoter => directory.Membership.IsVoter(directory.Self);
 
     /// <summary>
-    /// Whether this node has all entries that the voters may need, and will keep them. A read replica deletes such entries, also after its
-    /// last report, and may be restarted as an ordinary node. It must not become a voter yet: as the leader, it would make others give up
-    /// their files.
+    /// Whether this node has all entries that the voters may need, and will keep them. A read replica deletes such entries, even after its
+    /// last report, and may be restarted as an ordinary node. Such a node must not become a voter yet, because as the leader it would make
+    /// other nodes give up their files.
     /// </summary>
     private bool HasLogOfVoter => IsVoter || (!isReadReplica && log.BaseIndex <= FindDispensableByVoters());
 
@@ -43,8 +43,8 @@ internal sealed class MemberHoldings(
 
     /// <summary>
     /// The last entry that may be deleted without risking data if a voter is lost. A voter that needs a deleted entry gives up its files of
-    /// the databases that have changed. So a majority must have the entry and all databases, or every voter must have it. That includes
-    /// a voter that seems too far behind to use this log, because it may have come further since its last report.
+    /// the databases that have changed. Therefore a majority must have the entry and all databases, or every voter must have it. That
+    /// includes a voter that seems too far behind to use this log, because it may have made progress since its last report.
     /// </summary>
     /// <param name="voters">What each voter has at least; null if that is unknown.</param>
     public static LogIndex FindDispensable(IReadOnlyList<Holdings?> voters)
@@ -60,8 +60,8 @@ internal sealed class MemberHoldings(
     public LogIndex? FindDispensable() => isReadReplica ? null : FindDispensableByVoters();
 
     /// <summary>
-    /// The entry after which a peer's log must begin when it installs a snapshot from this node. To skip an entry is to delete it, so the
-    /// same rule applies as to this node's log.
+    /// The entry after which a peer's log must begin when it installs a snapshot from this node. Skipping an entry is equivalent to
+    /// deleting it, so the same rule applies as to this node's log.
     /// </summary>
     /// <param name="peer">The receiver.</param>
     /// <param name="index">The snapshot's entry.</param>
@@ -79,7 +79,8 @@ internal sealed class MemberHoldings(
     }
 
     /// <summary>
-    /// Whether another node may have a good file of a database. A silent voter may: it could be restarting, or this node has just started.
+    /// Whether another node may have a good file of a database. A voter that does not respond may have one, because it could be restarting,
+    /// or this node could have just started.
     /// </summary>
     public bool MayBeAtPeer(string database) =>
         directory.Peers.Any(peer =>

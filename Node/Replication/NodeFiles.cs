@@ -9,7 +9,7 @@ using DistDb.Node.Telemetry;
 
 namespace DistDb.Node.Replication;
 
-/// <summary>Locks this node's folder, opens the account of its disk, and repairs the folder if files are deleted.</summary>
+/// <summary>Locks this node's directory, opens the account of its disk, and repairs the directory if files are deleted.</summary>
 internal sealed partial class NodeFiles : IDisposable
 {
     private readonly NodeFolder _folder;
@@ -17,8 +17,8 @@ internal sealed partial class NodeFiles : IDisposable
     private NodeLock _lock;
     private Task _restoring = Task.CompletedTask;
 
-    /// <summary>Locks the folder, and deletes leftover snapshots and transfers.</summary>
-    /// <exception cref="NodeLockedException">Another process uses the folder.</exception>
+    /// <summary>Locks the directory, and deletes leftover snapshots and transfers.</summary>
+    /// <exception cref="NodeLockedException">Another process uses the directory.</exception>
     public NodeFiles(NodeFolder folder, NodeRuntime runtime, ILogger logger)
     {
         _folder = folder;
@@ -33,7 +33,7 @@ internal sealed partial class NodeFiles : IDisposable
         Disk.KeepBallast();
     }
 
-    /// <summary>The account of the folder's disk.</summary>
+    /// <summary>The account of the directory's disk.</summary>
     public DiskAccount Disk { get; }
 
     /// <summary>The current size of the files.</summary>
@@ -44,11 +44,11 @@ internal sealed partial class NodeFiles : IDisposable
     }
 
     /// <summary>
-    /// Repairs the folder if files were deleted. They may disappear one by one and in any order, so each is checked every time. The log is
-    /// written again from the open file, and the outbox from memory. Missing databases are noticed by the next write, and copied from
+    /// Repairs the directory if files were deleted. They may disappear one by one and in any order, so each is checked every time. The log
+    /// is written again from the open file, and the outbox from memory. Missing databases are noticed by the next write, and copied from
     /// another node.
     /// </summary>
-    /// <exception cref="NodeLockedException">Another process has locked the folder since.</exception>
+    /// <exception cref="NodeLockedException">Another process has locked the directory since.</exception>
     public void Sweep(RaftStorage log, RaftLoop raft, Outbox outbox)
     {
         try
@@ -63,7 +63,7 @@ internal sealed partial class NodeFiles : IDisposable
         }
         catch (DirectoryNotFoundException)
         {
-            // The folder is being deleted at this moment. The next sweep creates it again.
+            // The directory is being deleted at this moment. The next sweep creates it again.
             return;
         }
 

@@ -20,7 +20,7 @@ internal sealed class OfflineService
     private readonly EntrySeeds _seeds;
     private volatile bool _isUpToDate;
 
-    /// <param name="copyFolder">The folder for tentative copies.</param>
+    /// <param name="copyFolder">The directory for tentative copies.</param>
     public OfflineService(Replica replica, WriteService writes, string copyFolder, ReplicationOptions options, ILogger logger)
     {
         (_replica, _writes, _time, Options) = (replica, writes, options.Runtime.Time, options.Offline);
@@ -53,7 +53,7 @@ internal sealed class OfflineService
     /// <inheritdoc cref="TentativeCopies"/>
     public TentativeCopies Copies { get; }
 
-    /// <summary>Whether this node knows a leader.</summary>
+    /// <summary>Whether this node knows a leader, and is not itself a leader that lacks a majority.</summary>
     public bool HasLeader => _replica.Raft is { Leadership.Leader: not null, LacksMajority: false };
 
     /// <summary>Whether it has also caught up, so that it knows the current tokens.</summary>
@@ -63,8 +63,8 @@ internal sealed class OfflineService
     public Failure? Refusal => _replica.Availability.Refusal(DatabaseName.Cluster);
 
     /// <summary>
-    /// Distinguishes a database from earlier ones with its name, and from those of other clusters. It describes this node's replica, so it
-    /// also changes when that first gets the database.
+    /// Distinguishes a database from earlier ones with its name, and from those of other clusters. It describes this node's replica, so the
+    /// id also changes when the replica first receives the database.
     /// </summary>
     public string IdOf(string database) => $"{_replica.Applied.ClusterId:N}/{_replica.Databases.CreationOf(database) ?? 0}";
 
@@ -83,7 +83,9 @@ internal sealed class OfflineService
     /// <summary>Returns a seed for the random numbers of a write.</summary>
     public ulong CreateSeed() => _seeds.Next();
 
-    /// <summary>Replicates a write. If it is done, this node has it even if it starts alone after a power failure.</summary>
+    /// <summary>
+    /// Replicates a write. If the write succeeds, this node keeps it even if the node restarts alone after a power failure.
+    /// </summary>
     /// <param name="memory">Memory reservation for the result rows; null for no limit.</param>
     /// <param name="abandoned">Ends the wait with what is known about the write.</param>
     public async Task<WriteResult> WriteAsync(WriteCommand write, TimeSpan timeout, MemoryReservation? memory, CancellationToken abandoned)
@@ -98,7 +100,7 @@ internal sealed class OfflineService
         return result;
     }
 
-    /// <summary>The same with the order of <see cref="WriteService.QueueAsync"/>.</summary>
+    /// <summary>Like <see cref="WriteAsync"/>, with the ordering guarantee of <see cref="WriteService.QueueAsync"/>.</summary>
     public Task<WriteResult> QueueAsync(WriteCommand write, TimeSpan timeout) => KeepLocallyAsync(_writes.QueueAsync(write, timeout));
 
     /// <summary>Executes a write on the committed data and the waiting writes. Writes to one database take turns.</summary>
@@ -129,7 +131,7 @@ internal sealed class OfflineService
 
     /// <summary>
     /// Waits until a committed write would be in this node's replica after a power failure too. Otherwise a node that then starts alone
-    /// would not see the write, neither there nor in its outbox, and would give out the same keys again.
+    /// would find the write neither in its replica nor in its outbox, and would give out the same keys again.
     /// </summary>
     private async Task<WriteResult> KeepLocallyAsync(Task<WriteResult> write)
     {
@@ -164,7 +166,7 @@ internal sealed class OfflineService
         {
             _ when creation == 0 || cluster == Guid.Empty => false,
 
-            // Its writes become conflicts that name the address, and that their own tokens can still see.
+            // Its writes become conflicts that report the new address, and that their own tokens can still see.
             _ when _replica.Authority.CheckMove(database) is { Code: FailureCode.Moved } => false,
             { } current when ownCluster != cluster.ToString("N") => current != creation,
             _ => databases.IsDroppedAfter(database, creation),

@@ -39,7 +39,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
     private readonly PeerMessageRouter _router;
 
     /// <summary>Opens this node's files.</summary>
-    /// <exception cref="NodeLockedException">Another process uses the folder.</exception>
+    /// <exception cref="NodeLockedException">Another process uses the directory.</exception>
     /// <exception cref="RaftStorageException">The log cannot be opened.</exception>
     /// <exception cref="StorageFailedException">The database cannot be opened.</exception>
     public Replica(
@@ -492,7 +492,8 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
 
         if (Databases.HasExcess)
         {
-            // Workers close databases after each step. Without writes there is none, although new connections may need the handles.
+            // Workers close databases after each step. Without writes there are no steps, although new connections may need the file
+            // handles.
             Scheduler.Compact([DatabaseName.Cluster]);
         }
 
@@ -540,7 +541,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
 
     void IRaftEvents.LeadershipChanged(Leadership leadership)
     {
-        // First the scheduler, so that the writes it drops can be sent to the new leader.
+        // Notify the scheduler first, so that the writes that it drops can be sent to the new leader.
         Writes.LeadershipChanged(leadership);
         Pending.LeadershipChanged(leadership);
         Locks.LeadershipChanged(leadership);

@@ -103,8 +103,8 @@ internal sealed partial class ReplicaLoops(
     }
 
     /// <summary>
-    /// Ends when all loops have ended, also after a failure, and the archive has the last entries. Only workers that are stuck may still
-    /// run, because they must delay neither the archive nor the report of a failure.
+    /// Completes when all loops have ended, even after a failure, and the archive contains the last entries. Only workers that are stuck
+    /// may still run, because they must delay neither the archive nor the report of a failure.
     /// </summary>
     private async Task RunUntilAsync(Action sweep, Task removed, CancellationToken stoppingToken)
     {

@@ -16,7 +16,7 @@ internal sealed class ReplicaPosition(NodeRuntime runtime)
 
     private readonly Lock _lock = new();
 
-    // The lanes with committed entries that are not applied yet, and the same in the order of their first such entry.
+    // The lanes with committed entries that are not applied yet, and the same lanes ordered by their first such entry.
     private readonly Dictionary<string, (LogIndex First, LogIndex Acknowledged)> _behind = [];
     private readonly SortedSet<(LogIndex First, string Lane)> _inOrder = new(
         Comparer<(LogIndex First, string Lane)>.Create(
@@ -224,7 +224,10 @@ internal sealed class ReplicaPosition(NodeRuntime runtime)
         }
     }
 
-    /// <summary>The files were opened, and have all entries up to this one. Reads wait until they have what clients have seen.</summary>
+    /// <summary>
+    /// Starts over after the files were opened with all entries up to this one. Reads wait until the files contain everything that clients
+    /// have seen.
+    /// </summary>
     public void Restart(LogIndex index)
     {
         lock (_lock)

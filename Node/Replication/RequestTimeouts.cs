@@ -17,7 +17,9 @@ internal sealed class RequestTimeouts(TimeSpan standard, TimeSpan longest, TimeP
     /// <summary>The deadline of a request that begins now, with the <see cref="Default"/> limit.</summary>
     public Deadline NewDeadline() => time.DeadlineAfter(standard);
 
-    /// <summary>The time limit of a request. A limit above the client's maximum is reduced, because clients cannot know that.</summary>
+    /// <summary>
+    /// The time limit of a request. A limit above the client's maximum is reduced, because clients cannot know the maximum.
+    /// </summary>
     /// <param name="wanted">The limit that the client asks for, or null.</param>
     /// <param name="token">The client's token; null if it needs none.</param>
     public TimeSpan Of(TimeSpan? wanted, StoredToken? token)

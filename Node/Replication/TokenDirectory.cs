@@ -57,7 +57,7 @@ internal sealed partial class TokenDirectory(
     /// <param name="database">The only database that they will be valid for.</param>
     /// <param name="isRestored">Whether its name still means the restored database.</param>
     /// <param name="warnings">Receives the tokens that cannot be created.</param>
-    /// <returns>The names of the others.</returns>
+    /// <returns>The names of the tokens that were created.</returns>
     public async Task<List<string>> RestoreAsync(
         IEnumerable<StoredToken> tokens,
         string database,

@@ -55,8 +55,8 @@ internal sealed record TransactionLimits
     public long BytesMax { get; init; } = 16 << 20;
 
     /// <summary>
-    /// Maximum bytes of rows that a statement returns after the first write. With the default <see cref="Memory"/>, that account ends at
-    /// about the same size.
+    /// Maximum bytes of rows that a statement returns after the first write. With the default <see cref="Memory"/>, the memory budget runs
+    /// out at about the same size.
     /// </summary>
     public long ResultBytesMax { get; init; } = 63 << 20;
 
@@ -113,12 +113,13 @@ internal sealed record TransactionLimits
                 (options, value) => options with { DrainTimeout = value }
             );
 
-    /// <summary>The memory for what transactions keep between their requests. A node uses the same as for its requests.</summary>
+    /// <summary>The memory for what transactions keep between their requests. A node uses the same budget as for its requests.</summary>
     internal MemoryBudget Memory { get; init; } = new(MemoryBudget.DefaultBytesMax);
 
     /// <summary>
-    /// Whether a transaction uses what other clients may soon lack. Without this, the transactions of clients that have crashed would fill
-    /// a limit for their whole lifetime. A quarter is less than the share of a token, so a token cannot lock itself out either.
+    /// Whether a transaction uses resources that other clients may soon run short of. Without this, the transactions of clients that have
+    /// crashed would fill a limit for their whole lifetime. A quarter is less than the share of a token, so a token cannot lock itself out
+    /// either.
     /// </summary>
     /// <param name="count">The open transactions.</param>
     /// <param name="bytes">The memory of this transaction.</param>

@@ -4,8 +4,8 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication.Consensus;
 
 /// <summary>
-/// Tracks how long each follower has not responded to the leader. It counts ticks of the Raft loop, not time, so that a leader whose
-/// process was suspended reads its followers' messages before it judges them. Only <see cref="TicksSilent"/> is thread safe.
+/// Tracks how long it has been since each follower responded to the leader. It counts ticks of the Raft loop, not time, so that a leader
+/// whose process was suspended reads its followers' messages before it judges them. Only <see cref="TicksSilent"/> is thread safe.
 /// </summary>
 internal sealed class FollowerPulse
 {

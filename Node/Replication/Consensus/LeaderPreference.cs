@@ -7,8 +7,9 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Consensus;
 
 /// <summary>
-/// Which voters should lead: those with the fewest suspect files, because they execute no writes to those, and of these, those with
-/// room on their disk that have executed the log. Thread safe, except for <see cref="Sweep"/>.
+/// Decides which voters should lead. It prefers those with the fewest suspect files, because a leader cannot execute writes to a suspect
+/// file. Among these, it prefers voters that have free disk space and have caught up with the log. Thread safe, except for
+/// <see cref="Sweep"/>.
 /// </summary>
 internal sealed class LeaderPreference(
     NodeId self,

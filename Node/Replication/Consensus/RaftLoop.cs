@@ -41,10 +41,10 @@ internal sealed class RaftLoop : IDisposable
     // If the next entry arrives sooner after a sync, it was probably waiting in the socket.
     private static readonly TimeSpan _idleDiskMin = TimeSpan.FromMicroseconds(100);
 
-    // After the log had no room for entries, it takes none for this long. Then the leader sends them again.
+    // After the log has run out of room, it accepts no entries for this long. The leader then sends them again.
     private const long FullMs = 1000;
 
-    // The databases are not synced with each write. So after a power failure, only the stored commit index tells a node without a majority
+    // The databases are not synced with each write, so after a power failure, only the stored commit index tells a node without a majority
     // which entries it may apply again. It is stored this often, which costs one sync.
     private const long CommitIndexIntervalMs = 1000;
 
@@ -72,7 +72,7 @@ internal sealed class RaftLoop : IDisposable
     private Truncation? _truncation;
     private long _fullUntilMs = long.MinValue;
 
-    // The bytes of the entries that the core has got in this pass.
+    // The bytes of the entries that were given to the core in this pass.
     private long _unwrittenBytes;
 
     // The timestamp at which the last append ended, if it was fast; otherwise 0.
@@ -216,8 +216,8 @@ internal sealed class RaftLoop : IDisposable
     }
 
     /// <summary>
-    /// Stores the <see cref="CommitIndex"/> now, so that this node has its entries again after a power failure, even without a majority.
-    /// Concurrent calls share a sync. The task never completes if the loop ends first.
+    /// Stores the <see cref="CommitIndex"/> now, so that this node can apply its committed entries again after a power failure, even
+    /// without a majority. Concurrent calls share a sync. The task never completes if the loop ends first.
     /// </summary>
     public Task StoreCommitIndexAsync()
     {
@@ -226,7 +226,9 @@ internal sealed class RaftLoop : IDisposable
         return done.Task;
     }
 
-    /// <summary>Has the log synced, unless it is anyway before the loop gets to that; see <see cref="DiskProbe"/>.</summary>
+    /// <summary>
+    /// Requests a sync of the log, unless the log is synced anyway before the loop handles the request; see <see cref="DiskProbe"/>.
+    /// </summary>
     public void ProbeDisk()
     {
         Interlocked.Exchange(ref _probedSyncCount, _storage.SyncCount);
@@ -239,12 +241,12 @@ internal sealed class RaftLoop : IDisposable
     /// <summary>Stores the id of the log's cluster.</summary>
     public void SetClusterId(Guid id) => Post(new ClusterIdInput(id));
 
-    /// <summary>Makes the previous release refuse the log, because the cluster has left its protocol.</summary>
+    /// <summary>Makes the previous release refuse the log, because the cluster has moved to a newer protocol.</summary>
     public void RaiseLogFormat() => Post(new RaiseFormatInput());
 
     /// <summary>Allows the log to be truncated up to an index, because the database has stored its effects durably.</summary>
     /// <param name="durable">The index.</param>
-    /// <param name="tailBytes">The bytes of entries to keep all the same.</param>
+    /// <param name="tailBytes">The bytes of entries to keep regardless.</param>
     public void AllowTrim(LogIndex durable, long tailBytes) => Volatile.Write(ref _truncation, new(durable, tailBytes));
 
     /// <summary>
@@ -263,7 +265,7 @@ internal sealed class RaftLoop : IDisposable
     /// Continues after an installed snapshot's entry. The change is on disk when the task completes. Must not be called within this loop.
     /// </summary>
     /// <param name="index">The entry.</param>
-    /// <param name="replaceLog">Makes the log reach it. Called within this loop.</param>
+    /// <param name="replaceLog">Extends or replaces the log so that it reaches that entry. Called within this loop.</param>
     public Task InstallSnapshotAsync(LogIndex index, Action<RaftStorage> replaceLog)
     {
         var done = _options.Runtime.NewCompletion();
@@ -276,7 +278,9 @@ internal sealed class RaftLoop : IDisposable
     /// </summary>
     public Task<LogIndex> ReadIndexAsync(CancellationToken cancellationToken) => WaitForReadAsync(leased: null, cancellationToken);
 
-    /// <summary>Like <see cref="ReadIndexAsync"/>, but without a round while this node has a lease. That relies on clocks.</summary>
+    /// <summary>
+    /// Like <see cref="ReadIndexAsync"/>, but skips the quorum round while this node holds a lease. Leases rely on clocks.
+    /// </summary>
     public Task<LogIndex> LeasedIndexAsync(CancellationToken cancellationToken) =>
         FindLeasedIndex() is { } index ? Task.FromResult(index) : WaitForReadAsync(Lease.FindIndex(), cancellationToken);
 
@@ -497,7 +501,7 @@ internal sealed class RaftLoop : IDisposable
                     : TryMakeRoom(entryCount: 1, p.Data.Length) && _core.TryPropose(p.Term, index, p.Data);
 
                 // The scheduler learns the index before the entry leaves this loop. Otherwise the commit could arrive first, and the lane
-                // would take its own entry for that of another leader.
+                // would mistake its own entry for another leader's.
                 p.Placed(isAppended ? index : null);
                 break;
             case AllowVotingInput when _storage.IsVotingSuspended:
@@ -525,7 +529,7 @@ internal sealed class RaftLoop : IDisposable
                 _awaitingCommitIndex.Add(stored);
                 break;
             case ShrinkInput:
-                // Entries of this pass have their room in the old file.
+                // Write this pass's entries first, because their space is reserved in the old file.
                 ProcessAllReady();
                 using (_heartbeats.During(_storage.EntryBytes))
                 {
@@ -615,8 +619,8 @@ internal sealed class RaftLoop : IDisposable
         // A leader knows all commits once it has committed an entry of its term.
         Lease.Confirming(_core.Role == Role.Leader && CommitIndex >= _core.TermStart ? LogIndex.Zero : _core.LastIndex);
 
-        // Votes and acknowledgements leave only now, after the sync. A node that sent them first and then lost power would come back
-        // without them: it could vote for a second leader in the same term, or lack an entry that was committed on its word.
+        // Votes and acknowledgements are sent only after the sync. A node that sent them first and then lost power would come back without
+        // them: it could vote for a second leader in the same term, or lack an entry that was committed because of its acknowledgement.
         foreach (var message in ready.Messages)
         {
             Send(message);
@@ -669,7 +673,7 @@ internal sealed class RaftLoop : IDisposable
             return;
         }
 
-        // The silence of a new member begins now, not with the leader's term.
+        // Measure a new member's silence from now, not from the start of the leader's term.
         foreach (var added in _core.Membership.Members.Where(m => known.Membership.Find(m.Id) is null))
         {
             _pulse.Receive(added.Id);

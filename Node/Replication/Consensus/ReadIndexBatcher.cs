@@ -24,7 +24,8 @@ internal sealed class ReadIndexBatcher(RaftNode core, ReadLease lease, int round
     private bool _isRenewal;
     private TimeSpan _askedAt;
 
-    // Whether the last round was shorter than a lease. Otherwise the leader would hold commits for leases that are over when they arrive.
+    // Whether the last round was shorter than a lease. Otherwise the leader would hold commits for leases that have already expired when
+    // they arrive.
     private bool _wasInTime = true;
 
     /// <summary>Whether rounds become due without any input. Only a read asks again after a lease was refused or has ended.</summary>
@@ -35,8 +36,8 @@ internal sealed class ReadIndexBatcher(RaftNode core, ReadLease lease, int round
     /// <summary>Adds a read. It cannot join a round that has begun, whose index may lack a write that was acknowledged since.</summary>
     /// <param name="waiter">Gets its index.</param>
     /// <param name="leased">
-    /// The lease's index at its arrival, or null. It then waits only for the commit of that entry; or for a renewal, because after a change
-    /// of the leader, the log may never get that far.
+    /// The lease's index when the read arrived, or null. With an index, the read waits only until that entry is committed. A lease renewal
+    /// ends the wait too, because after a leader change the log may never reach that entry.
     /// </param>
     public void Add(TaskCompletionSource<LogIndex> waiter, LogIndex? leased) => _reads.Add((waiter, _round + 1, leased));
 
@@ -85,7 +86,7 @@ internal sealed class ReadIndexBatcher(RaftNode core, ReadLease lease, int round
             return;
         }
 
-        // The answer to an earlier round must not count from the last one's request.
+        // A lease is timed from its request, so the answer to an earlier round must not be timed from the latest round's request.
         if (confirmed.IsLease && confirmed.Context == _round)
         {
             lease.Granted(_askedAt, confirmed.Index);

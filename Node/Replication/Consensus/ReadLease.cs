@@ -23,7 +23,9 @@ internal sealed class ReadLease(NodeRuntime runtime)
     public void Want() => Interlocked.Exchange(ref _wantedUntilTicks, (runtime.Uptime + _keptAfterRead).Ticks);
 
     /// <summary>The leader has granted a lease.</summary>
-    /// <param name="askedAt">When this node asked. The answer may have been on its way for longer than the leader waits.</param>
+    /// <param name="askedAt">
+    /// When this node asked. The lease is timed from then, because the answer may have been in transit for longer than the leader waits.
+    /// </param>
     /// <param name="index">What was committed before it.</param>
     public void Granted(TimeSpan askedAt, LogIndex index) => _grant = new(askedAt + LeaseHolders.LeaseTime, index);
 

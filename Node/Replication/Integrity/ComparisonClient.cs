@@ -39,7 +39,7 @@ internal sealed class ComparisonClient(Func<NodeId, bool> isConnected, Action<No
         var replies = _replies[index] = Channel.CreateUnbounded<(NodeId From, ComparisonReply Reply)>();
         Dictionary<NodeId, ComparisonReply> last = [];
 
-        // In rounds, not in time, so that a pause of this process does not count against the others.
+        // Stalls are counted in rounds instead of elapsed time, so that a pause of this process does not count against the other nodes.
         var stalledMs = nodes.ToDictionary(node => node, _ => 0);
         try
         {

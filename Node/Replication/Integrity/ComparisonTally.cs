@@ -64,7 +64,8 @@ internal sealed class ComparisonTally
         var contents = candidates.GroupBy(n => (reports[n].Hash, reports[n].Damage));
         Healthy = [.. contents.FirstOrDefault(equal => IsKept ? equal.Contains(kept!.Value) : Decides(equal))?.AsEnumerable() ?? []];
 
-        // Damage of the chosen file alone can be a wrong checksum. The others would then give up their files, and get no copy of it.
+        // If only the chosen file is damaged, the cause can be a wrong checksum. The other nodes would then give up their files, but could
+        // not copy the chosen one.
         bool HaveAllVoters(string? damage) => _voters.All(voter => _checked.Contains(voter) && reports[voter].Damage == damage);
     }
 
@@ -81,7 +82,7 @@ internal sealed class ComparisonTally
     /// <summary>The nodes whose rows or schema are not those of <see cref="Reference"/>.</summary>
     public IReadOnlyList<NodeId> Differing => [.. _checked.Where(n => _reports[n].Hash != _reports[Reference!.Value].Hash)];
 
-    /// <summary>Whether a node has found damage, a mark, or other content than another node.</summary>
+    /// <summary>Whether a node has found damage, a mark, or content that differs from another node's.</summary>
     public bool HasFindings => Differing.Count > 0 || _checked.Any(n => _reports[n] is not { Damage: null, Mark: null });
 
     public VerificationOutcome Outcome =>
@@ -132,9 +133,9 @@ internal sealed class ComparisonTally
     }
 
     /// <summary>
-    /// Whether nodes with equal content are right. Marked files do not count: followers also agree if the cause was a state of the leader's
-    /// connection, and then only the leader has what clients were told. Neither does a copy that has arrived after a known
-    /// difference, because it may only repeat its donor.
+    /// Whether a set of nodes with equal content is enough to decide what is right. Marked files do not count: followers also agree with
+    /// each other if the cause was the state of the leader's connection, and then only the leader has what clients were told. A copy that
+    /// arrived after a known difference does not count either, because it may merely duplicate its donor.
     /// </summary>
     private bool Decides(IEnumerable<NodeId> equal) =>
         equal.Intersect(_voters).Count(voter => MarkOf(voter) is null && !(_reports[voter].CopyArrival >= _differenceAt))

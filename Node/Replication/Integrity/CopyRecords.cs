@@ -8,16 +8,16 @@ using DistDb.Node.Storage;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Remembers on disk which of this node's files are copies, because comparisons and backups from before a copy are about another
-/// file (ADR 44). Thread safe.
+/// Remembers on disk which of this node's files are copies, because comparisons and backups from before a copy refer to a different file
+/// (ADR 44). Thread safe.
 /// <code>
 /// copies    lines "index 0 is-complete name arrival"; the last one of a file counts
 /// </code>
-/// Version 0.6 had another use for the second field, and no arrival.
+/// Version 0.6 used the second field for something else, and did not record the arrival.
 /// </summary>
 internal sealed class CopyRecords
 {
-    /// <summary>The name of the file in the node's folder.</summary>
+    /// <summary>The name of the file in the node's directory.</summary>
     public const string FileName = "copies";
 
     private readonly string _path;
@@ -31,7 +31,7 @@ internal sealed class CopyRecords
     private bool _isChanged;
 
     /// <summary>Reads the records, and deletes the databases whose installation an earlier process has not completed.</summary>
-    /// <param name="folder">The node's folder. Its databases are closed.</param>
+    /// <param name="folder">The node's directory. Its databases are closed.</param>
     /// <param name="position">Tells when a copy arrives.</param>
     /// <param name="runtime">The node's runtime.</param>
     /// <exception cref="IOException">The file cannot be read.</exception>
@@ -39,7 +39,7 @@ internal sealed class CopyRecords
     {
         (_path, _position, _runtime) = (Path.Combine(folder.Path, FileName), position, runtime);
 
-        // A power failure may have left a part of the last line, before anything depended on it.
+        // A power failure may have left the last line incomplete. Nothing depended on that line yet.
         var lines = (File.Exists(_path) ? File.ReadAllText(_path) : "").Split('\n');
         foreach (var line in lines.SkipLast(1))
         {
@@ -80,7 +80,7 @@ internal sealed class CopyRecords
     /// </summary>
     public LogIndex ArrivalOf(string name) => Find(name).Arrival;
 
-    /// <summary>Records a copy. That is on disk when this returns.</summary>
+    /// <summary>Records a copy. The record is on disk when this method returns.</summary>
     /// <param name="name">Its file.</param>
     /// <param name="index">The last entry that it includes.</param>
     /// <param name="isComplete">False if the file must be deleted after a crash.</param>
@@ -104,7 +104,9 @@ internal sealed class CopyRecords
         }
     }
 
-    /// <summary>Comparisons can see a copy from now on. Those that have begun since <see cref="Add"/> may have found no file.</summary>
+    /// <summary>
+    /// Notes that a copy is now visible to comparisons. Comparisons that began since <see cref="Add"/> may have found no file.
+    /// </summary>
     public void NoteInstalled(string name)
     {
         var dispatched = _position.Dispatched;
@@ -117,7 +119,7 @@ internal sealed class CopyRecords
         }
     }
 
-    /// <summary>Deletes the records of dropped databases. A new one with the same name is no copy.</summary>
+    /// <summary>Deletes the records of dropped databases. A new database with the same name is not a copy.</summary>
     /// <param name="isDroppedAfter">Whether a database that existed at an entry was dropped since.</param>
     public void ForgetDropped(Func<string, long, bool> isDroppedAfter)
     {
@@ -130,7 +132,7 @@ internal sealed class CopyRecords
         }
     }
 
-    /// <summary>Stores the changes, if the disk has room and the folder exists. Called regularly.</summary>
+    /// <summary>Stores the changes, if the disk has room and the directory exists. Called regularly.</summary>
     /// <exception cref="IOException">The disk failed.</exception>
     public void Sweep()
     {

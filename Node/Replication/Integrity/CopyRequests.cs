@@ -13,7 +13,7 @@ namespace DistDb.Node.Replication.Integrity;
 /// because it lets the node follow the log. Then it asks for its missing, stopped and damaged databases one by one, each from a
 /// peer that trusts its own file. Thread safe.
 /// </summary>
-/// <param name="install">Has a snapshot installed or rejected. <see cref="Done"/> must follow.</param>
+/// <param name="install">Hands over a snapshot to be installed or rejected. A call to <see cref="Done"/> must follow.</param>
 internal sealed class CopyRequests(
     DatabaseSet databases,
     ReplicaPosition position,
@@ -28,12 +28,15 @@ internal sealed class CopyRequests(
     /// <summary>The pause after a copy that could not be installed. Otherwise it would be sent again and again at full speed.</summary>
     private const long PauseMs = 500;
 
-    /// <summary>No more copies are fetched while this many wait, because each needs room beside its outdated file.</summary>
+    /// <summary>
+    /// No more copies are fetched while this many wait to be installed, because each needs disk space in addition to its outdated file.
+    /// </summary>
     private const int ArrivedMax = 2;
 
     private readonly Lock _lock = new();
 
-    // The last entry that the copy of each file must include. It stays the same, or no offer that is long on its way would be new enough.
+    // The last entry that the copy of each file must include. The index is fixed, because otherwise an offer that takes a long time to
+    // arrive would never be recent enough.
     private readonly Dictionary<string, LogIndex> _minIndexes = [];
     private long _pausedUntilMs = long.MinValue;
 
@@ -89,7 +92,7 @@ internal sealed class CopyRequests(
         receiver.Want(leader, new(baseIndex));
     }
 
-    /// <summary>The node has no files, and needs a cluster's file that includes an entry.</summary>
+    /// <summary>Requests a copy of the cluster's file that includes the given entry, because the node has no files.</summary>
     public void WantAll(LogIndex minIndex)
     {
         lock (_lock)
@@ -161,7 +164,7 @@ internal sealed class CopyRequests(
     /// Returns the entry after which the log must keep all others, because a requested copy will apply them; null if there is no such copy.
     /// </summary>
     /// <param name="logBytes">The current size of the log.</param>
-    /// <param name="logBytesMax">Nothing is kept if the log is larger than this, and than the copy that is on its way.</param>
+    /// <param name="logBytesMax">Nothing is kept if the log is larger than both this limit and the copy that is being transferred.</param>
     /// <param name="baseIndex">The log has the entries after this one. A copy from before it is of no use any more.</param>
     public LogIndex? KeepLogAfter(long logBytes, long logBytesMax, LogIndex baseIndex)
     {
@@ -269,7 +272,7 @@ internal sealed class CopyRequests(
             return null;
         }
 
-        // After a start, the cluster's file may have operations that the lanes have not reached again, and will skip.
+        // After a start, the cluster's file may already contain operations that the lanes have not reached yet, and will skip.
         var reached = LogIndex.Max(position.Dispatched, new(databases.PositionOf(DatabaseName.Cluster)));
         _minIndexes.TryAdd(turn.Name, deferred?.Index ?? reached);
         return (turn.Donor, new(_minIndexes[turn.Name], turn.Name));

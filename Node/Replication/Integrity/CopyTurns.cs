@@ -31,7 +31,8 @@ internal sealed partial class CopyTurns(
     private readonly Dictionary<string, (NodeId Peer, long SinceMs)> _avoided = [];
     private long _prunedAtMs = time.GetTickMs();
 
-    // Lower is asked sooner: first the peer that has sent a file last, and last the one that was silent last. Others have 0.
+    // Peers with a lower rank are asked first. The peer that most recently sent a file ranks first, and the one that most recently failed
+    // to respond ranks last. All others have rank 0.
     private readonly Dictionary<NodeId, long> _ranks = [];
     private long _rankCount;
 
@@ -51,10 +52,12 @@ internal sealed partial class CopyTurns(
     /// </summary>
     public void OnDelivered(NodeId peer) => _ranks[peer] = -++_rankCount;
 
-    /// <summary>Asks a peer last for a file for a while; null for none. It replaces the peer of an earlier call.</summary>
+    /// <summary>
+    /// Puts a peer last in line for a file for a while, replacing the peer of any earlier call. Pass null to avoid no peer.
+    /// </summary>
     public void Avoid(string name, NodeId? peer)
     {
-        // Not at each call: a new node installs thousands of copies before the first one expires.
+        // Expired entries are not pruned on every call, because a new node installs thousands of copies before the first entry expires.
         if (!IsRecent(_prunedAtMs))
         {
             _prunedAtMs = time.GetTickMs();
@@ -89,7 +92,7 @@ internal sealed partial class CopyTurns(
         return donors.OrderBy(peer => (peer == avoided, !directory.Membership.IsVoter(peer), _ranks.GetValueOrDefault(peer), peer.Value));
     }
 
-    /// <summary>Continues the running turn, with the next donor if nothing arrives, or begins the next file's.</summary>
+    /// <summary>Continues the current turn, switching to the next donor if nothing arrives, or begins the turn of the next file.</summary>
     /// <param name="isArriving">Whether a snapshot is arriving.</param>
     /// <param name="isWanted">Whether a file must still be fetched.</param>
     /// <param name="round">The files of a new round, in their order. It is enumerated only if one begins.</param>

@@ -9,9 +9,9 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Decides what happens to a damaged database. One with a wrong checksum is certainly damaged, and is kept until its copy has arrived
-/// (ADR 60). One that only SQLite finds damaged is replaced at once, or kept until a comparison has shown whether another node has a better
-/// one. Thread safe.
+/// Decides what happens to a damaged database. A database with a wrong checksum is certainly damaged, and is kept until its copy has
+/// arrived (ADR 60). A database that only SQLite finds damaged is replaced at once, or kept until a comparison has shown whether another
+/// node has a better copy. Thread safe.
 /// </summary>
 internal sealed class DamagePolicy(
     NodeId self,
@@ -39,8 +39,8 @@ internal sealed class DamagePolicy(
     public bool IsAlone => directory.Peers.Count == 0;
 
     /// <summary>
-    /// Notes the wrong checksums that any reader has met, including backups and comparisons, and whether their databases have a donor now.
-    /// Called every few dozen milliseconds.
+    /// Notes the wrong checksums that any reader has found, including backups and comparisons, and whether their databases have a donor
+    /// now. Called every few dozen milliseconds.
     /// </summary>
     public void Sweep()
     {

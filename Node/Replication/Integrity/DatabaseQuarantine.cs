@@ -8,32 +8,35 @@ using DistDb.Node.Storage;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Keeps damaged databases in a separate folder. If the cluster's file is bad, all go there, and a marker records that the node lacks them
-/// until a snapshot replaces them. So a restart in between neither opens the damaged files nor starts with empty ones.
+/// Keeps damaged databases in a separate directory. If the cluster's file is bad, all databases are moved there, and a marker file records
+/// that the node lacks them until a snapshot replaces them. A restart in between therefore neither opens the damaged files nor starts with
+/// empty ones.
 /// <code>
-/// repairing                           "time min-index quarantine-folder * reason", one line
+/// repairing                           "time min-index quarantine-directory * reason", one line
 /// quarantine/databases-&lt;UTC time&gt;/    the damaged files, with their -wal and -shm
 /// </code>
 /// </summary>
 internal static class DatabaseQuarantine
 {
-    /// <summary>File in the node's folder while its databases are being replaced.</summary>
+    /// <summary>File in the node's directory while its databases are being replaced.</summary>
     public const string MarkerName = "repairing";
 
     /// <summary>
-    /// Number of folders to keep. Older ones are deleted, so that a disk that damages files again and again does not fill up.
+    /// Number of directories to keep. Older ones are deleted, so that a disk that damages files again and again does not fill up.
     /// </summary>
     private const int KeptMax = 5;
 
     /// <summary>Number of files to keep of one database, so that one tenant's repairs do not displace the files of all others.</summary>
     private const int KeptPerDatabaseMax = 2;
 
-    /// <summary>The path of a new folder for damaged files.</summary>
+    /// <summary>The path of a new directory for damaged files.</summary>
     public static string NextFolder(NodeFolder folder, DateTimeOffset now) =>
         Path.Combine(folder.QuarantinePath, string.Create(CultureInfo.InvariantCulture, $"databases-{now:yyyyMMdd'T'HHmmss.fff'Z'}"));
 
-    /// <summary>Records a repair of all files on disk. From here on it is completed, even after a restart.</summary>
-    /// <param name="folder">The node's folder.</param>
+    /// <summary>
+    /// Records on disk that all files are being repaired. From then on, the repair is completed even if the node restarts.
+    /// </summary>
+    /// <param name="folder">The node's directory.</param>
     /// <param name="now">The time.</param>
     /// <param name="reason">The problem, as a sentence.</param>
     /// <param name="minIndex">The last entry that the copy must include.</param>
@@ -68,7 +71,7 @@ internal static class DatabaseQuarantine
         FolderSync.Flush(folder.Path);
     }
 
-    /// <summary>Deletes all but the newest folders.</summary>
+    /// <summary>Deletes all but the newest directories.</summary>
     public static void DeleteOldest(NodeFolder folder)
     {
         var folders = Directory.Exists(folder.QuarantinePath) ? Directory.GetDirectories(folder.QuarantinePath, "databases-*") : [];
@@ -78,7 +81,7 @@ internal static class DatabaseQuarantine
         }
     }
 
-    /// <summary>Deletes all but the newest folders that contain only one database.</summary>
+    /// <summary>Deletes all but the newest directories that contain only one database.</summary>
     public static void DeleteOldestOf(NodeFolder folder, string database)
     {
         var folders = Directory.Exists(folder.QuarantinePath) ? Directory.GetDirectories(folder.QuarantinePath, "databases-*") : [];

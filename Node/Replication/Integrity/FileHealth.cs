@@ -10,7 +10,7 @@ namespace DistDb.Node.Replication.Integrity;
 /// </summary>
 internal sealed record FileHealth
 {
-    /// <summary>One bad copy can be bad luck. After this many in a row, the cause is this node.</summary>
+    /// <summary>One bad copy can be bad luck. After this many in a row, the cause must be this node.</summary>
     public const int RepairCountMax = 3;
 
     /// <summary>A file about which nothing bad is known.</summary>
@@ -25,7 +25,7 @@ internal sealed record FileHealth
     /// <summary>When it was found to be bad.</summary>
     public DateTimeOffset Since { get; private init; }
 
-    /// <summary>The folder to which the bad file was moved; null if it is still in place, or there was none.</summary>
+    /// <summary>The directory to which the bad file was moved; null if it is still in place, or there was none.</summary>
     public string? QuarantineFolder { get; private init; }
 
     /// <summary>An entry that the copy of the cluster's file must include: clients have seen it, or the log begins there.</summary>
@@ -41,7 +41,7 @@ internal sealed record FileHealth
     public bool HasDamagedPage { get; private init; }
 
     /// <summary>
-    /// Whether the file <see cref="HasDamagedPage"/>, and a peer seems to have a good one. Clients are then better served by that peer.
+    /// Whether the file <see cref="HasDamagedPage"/>, and a peer seems to have an intact copy. Clients are then better served by that peer.
     /// Without one, they use this file, and only the statements that need the page fail.
     /// </summary>
     public bool HasDonor { get; private init; }
@@ -70,12 +70,15 @@ internal sealed record FileHealth
     /// <summary>Whether it serves all requests, and may execute writes as the leader.</summary>
     public bool CanServe => CanRead && Mark is null;
 
-    /// <summary>Whether nothing is known to be wrong with it. Otherwise the node's status shows it, and peers copy another one.</summary>
+    /// <summary>
+    /// Whether nothing is known to be wrong with the file. Otherwise the node's status reports the file, and peers copy it from another
+    /// node.
+    /// </summary>
     public bool IsSound => CanServe && !HasDamagedPage;
 
     /// <summary>
-    /// Its part of <see cref="HealthMonitor.Trouble"/>. A stopped lane is the worst, because its node cannot truncate its log. A mark does
-    /// not count, because a tenant could then cause elections at will.
+    /// The file's contribution to <see cref="HealthMonitor.Trouble"/>. A stopped lane is the worst, because its node cannot truncate its
+    /// log. A mark does not count, because a tenant could then cause elections at will.
     /// </summary>
     public int Trouble =>
         IsStopped ? 3
@@ -87,8 +90,8 @@ internal sealed record FileHealth
     public FileHealth FoundEqual() => State == ContentState.Good ? this with { RepairCount = 0 } : this;
 
     /// <summary>
-    /// The file has another mark, or none. The copies before a mark no longer count, because a tenant with a non-deterministic function
-    /// could otherwise make this node give up the database.
+    /// The file's mark has changed or was cleared. A new mark resets the count of bad copies, because a tenant with a non-deterministic
+    /// function could otherwise make this node give up the database.
     /// </summary>
     public FileHealth Marked(FileMark? mark, DateTimeOffset now) =>
         (this with { Mark = mark, RepairCount = mark is null ? RepairCount : 0 }).Dated(now);
@@ -127,7 +130,7 @@ internal sealed record FileHealth
         };
     }
 
-    /// <summary>The node has skipped entries that change the file. A bad file does not become harmless by that.</summary>
+    /// <summary>The node has skipped entries that change the file. A file that was already bad still counts as bad.</summary>
     /// <param name="reason">Why, as a sentence.</param>
     public FileHealth FoundOutdated(string reason, DateTimeOffset now) =>
         (IsBeingReplaced ? this : this with { State = ContentState.Outdated, Reason = reason, Since = now }).SetAside(null, MinIndex);

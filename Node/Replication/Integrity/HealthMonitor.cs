@@ -21,7 +21,7 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
 
     private volatile int _outdatedCount;
 
-    // The sum of all files. The Raft loop asks at each tick, and a new node lacks thousands of databases.
+    // The cached sum of the trouble of all files. The Raft loop reads it at each tick, and a new node lacks thousands of databases.
     private volatile int _trouble;
     private TaskCompletionSource _nextChange = runtime.NewCompletion();
 
@@ -32,8 +32,8 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
     public IReadOnlyDictionary<string, FileHealth> Files => _files;
 
     /// <summary>
-    /// Those of the <see cref="Files"/> that are not sound, except the outdated ones. The sweeps look only at these: a new node lacks all
-    /// databases, and going through 50,000 forty times a second would take the processor that it needs to copy them.
+    /// The <see cref="Files"/> that are not sound, except the outdated ones. The sweeps look only at these files: a new node lacks all
+    /// databases, and scanning 50,000 files forty times a second would use up the CPU time that it needs to copy them.
     /// </summary>
     public IReadOnlyDictionary<string, FileHealth> Faulty => _faulty;
 
@@ -41,7 +41,7 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
     public int OutdatedCount => _outdatedCount;
 
     /// <summary>
-    /// How badly this node is suited to lead: 0 if no file is suspect, and <see cref="int.MaxValue"/> if the cluster's is.
+    /// How unsuitable this node is as the leader: 0 if no file is suspect, and <see cref="int.MaxValue"/> if the cluster's file is.
     /// </summary>
     public int Trouble => CanServe(DatabaseName.Cluster) ? _trouble : int.MaxValue;
 

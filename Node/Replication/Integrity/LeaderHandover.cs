@@ -13,7 +13,10 @@ internal sealed partial class LeaderHandover(
 {
     private const long TransferAgainMs = 1000;
 
-    /// <summary>If only some databases wait. All wait during an attempt, which fails if the successor is far behind.</summary>
+    /// <summary>
+    /// The interval between attempts if only some databases are waiting. An attempt pauses all databases, and fails if the successor is far
+    /// behind.
+    /// </summary>
     private const long TransferRarelyMs = 10_000;
 
     /// <summary>Small copies usually arrive at once. Only a longer wait is worth an election.</summary>

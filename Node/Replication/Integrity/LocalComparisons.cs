@@ -8,8 +8,8 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// This node's part of comparisons. At the entry of one, it keeps the state of the databases. It reads them only when the coordinator asks
-/// (<see cref="VerificationRun"/>), so old entries in the log cost nothing. Thread safe.
+/// This node's side of comparisons. When it reaches a comparison's entry, it pins the state of the databases. It reads them only when the
+/// coordinator asks (<see cref="VerificationRun"/>), so old comparison entries in the log cost nothing. Thread safe.
 /// </summary>
 /// <param name="databases">This node's databases.</param>
 /// <param name="position">How far they have applied the log.</param>
@@ -43,13 +43,14 @@ internal sealed class LocalComparisons(
     private readonly Lock _lock = new();
     private readonly SortedDictionary<LogIndex, Comparison> _open = [];
 
-    // The last request of each node that came before its entry.
+    // For each node, the last request that arrived before this node reached the requested entry.
     private readonly Dictionary<NodeId, ComparisonRequest> _early = [];
     private LogIndex? _firstRead;
 
     /// <summary>Whether this node has had its current content since it took part in a comparison at this entry or an earlier one.</summary>
-    /// <param name="database">The database, if the comparison was of one alone. A copy of it that has arrived since is other
-    /// content.</param>
+    /// <param name="database">
+    /// The database, if the comparison was of one alone. A copy of it that has arrived since counts as different content.
+    /// </param>
     public bool HasContentOf(LogIndex index, string? database = null)
     {
         lock (_lock)
@@ -215,7 +216,7 @@ internal sealed class LocalComparisons(
         ended.ForEach(c => c.Value.Dispose());
     }
 
-    /// <summary>Uses another thread, because the calling one starts further work, which would inherit the priority.</summary>
+    /// <summary>Uses a separate thread, because the calling thread starts further work, which would inherit the low priority.</summary>
     private T RunWithLowPriority<T>(Func<T> work)
     {
         T result = default!;

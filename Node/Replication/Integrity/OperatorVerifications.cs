@@ -20,7 +20,8 @@ internal sealed class OperatorVerifications(
         VerifyAsync(refusal: null, () => verifier.VerifyAsync(repairs, caller, cancellationToken));
 
     /// <summary>
-    /// Makes this node's content of a database the right one, whatever the others have. They move their files to quarantine and copy it.
+    /// Declares this node's content of a database to be correct, regardless of what the other nodes have. They move their files to
+    /// quarantine and copy this node's file.
     /// </summary>
     /// <exception cref="OperationCanceledException">Cancelled, or the node stops.</exception>
     public Task<VerifyAnswer> KeepAsync(string database, Caller caller, CancellationToken cancellationToken) =>

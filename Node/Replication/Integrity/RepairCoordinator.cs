@@ -78,7 +78,8 @@ internal sealed partial class RepairCoordinator(
             OnLost(name, missing);
         }
 
-        // A power failure can take a creation from the cluster's file. Its replay then replaces the copy with an empty file.
+        // A power failure can lose the creation of a database from the cluster's file. Replaying that entry then replaces the copy with an
+        // empty file.
         copies.ForgetDropped((name, index) => !databases.HasFile(name) || databases.IsDroppedAfter(name, index));
         foreach (var (name, mark) in databases.Marks.All)
         {
@@ -151,10 +152,14 @@ internal sealed partial class RepairCoordinator(
         }
     }
 
-    /// <summary>The last entry at which an operator has chosen this node's file of a database since its start; 0 for none.</summary>
+    /// <summary>
+    /// The last entry at which an operator chose to keep this node's file of a database, since this process started; 0 for none.
+    /// </summary>
     public long KeptIndexOf(string name) => _keptAt.GetValueOrDefault(name);
 
-    /// <summary>Refuses clients and peers a file from now on, and has its lane set it aside. Does nothing if that has begun.</summary>
+    /// <summary>
+    /// Stops serving a file to clients and peers, and makes its lane set the file aside. Does nothing if that has already begun.
+    /// </summary>
     public void Condemn(RepairRequest request)
     {
         if (!health.Of(request.Database).IsBeingReplaced)
@@ -164,7 +169,7 @@ internal sealed partial class RepairCoordinator(
         }
     }
 
-    /// <summary>A step has found a bad file. It need not have that file's lane.</summary>
+    /// <summary>Handles a bad file that a step has found. The step does not have to hold that file's lane.</summary>
     /// <param name="worker">The step's worker.</param>
     /// <param name="reason">The problem, as a sentence.</param>
     /// <param name="path">The file; null if it is unknown.</param>
@@ -176,7 +181,7 @@ internal sealed partial class RepairCoordinator(
             return;
         }
 
-        // The whole folder may have been deleted.
+        // The whole directory may have been deleted.
         var name = (File.Exists(databases.ClusterPath) ? databases.NameOf(path) : null) ?? DatabaseName.Cluster;
         var isOfOperation = worker.Step.Scope?.Lane == DatabaseName.Cluster && name != DatabaseName.Cluster;
         Condemn(new(reason, name) { IsObsolete = isOfOperation && worker.Step is WriteStep.Replay or WriteStep.Commit });
@@ -220,10 +225,11 @@ internal sealed partial class RepairCoordinator(
         verifier.Forget();
         handover.TransferNow();
 
-        // Deleted or damaged folders may be the cause.
+        // Deleted or damaged directories may be the cause.
         folder.Create();
 
-        // Not the last applied entry: an entry that changes no data is not recorded in any file, so no copy might ever include it.
+        // The last applied entry cannot be used here: an entry that changes no data is not recorded in any file, so no copy might ever
+        // include it.
         var reached = health.IsReplacingAll ? health.Of(DatabaseName.Cluster).MinIndex : new(databases.FindLastIndex());
         var marked = DatabaseQuarantine.Begin(folder, Now, reason, LogIndex.Max(reached, log.BaseIndex));
         health.Update(DatabaseName.Cluster, file => file.SetAside(marked.QuarantineFolder, marked.MinIndex));
@@ -343,7 +349,9 @@ internal sealed partial class RepairCoordinator(
         }
     }
 
-    /// <summary>A database has no file from now on. It was set aside here, or by a start, a snapshot or a restore.</summary>
+    /// <summary>
+    /// Handles a database that no longer has a file. The file was set aside by this class, at startup, by a snapshot or by a restore.
+    /// </summary>
     private void OnLost(string name, MissingFile missing)
     {
         if (missing.IsOutdated)

@@ -5,7 +5,7 @@ namespace DistDb.Node.Replication.Integrity;
 /// <summary>Describes the repairs on this node, for its status, its log and other nodes.</summary>
 internal sealed partial class RepairReporter(HealthMonitor health, CopyRequests requests, ILogger logger)
 {
-    /// <summary>A status names at most this many databases.</summary>
+    /// <summary>A status lists at most this many databases.</summary>
     private const int DatabasesMax = 100;
 
     private bool _wasStalled;

@@ -16,7 +16,7 @@ namespace DistDb.Node.Replication.Integrity;
 /// <param name="options">The intervals.</param>
 /// <param name="position">How far the databases have applied the log.</param>
 /// <param name="local">This node's part of the comparisons.</param>
-/// <param name="runner">Runs the verifications for which this class finds the time.</param>
+/// <param name="runner">Runs the verifications that this class schedules.</param>
 /// <param name="logger">Logs failures of background work.</param>
 internal sealed class ReplicaVerifier(
     NodeId self,
@@ -43,10 +43,14 @@ internal sealed class ReplicaVerifier(
     /// </summary>
     public event Action<VerificationResult, bool>? Finished;
 
-    /// <summary>The last verification, or a later comparison that found something or ended that; null if there was none.</summary>
+    /// <summary>
+    /// The result of the last verification, or of a later comparison that reported or cleared a finding; null if there was none.
+    /// </summary>
     public VerificationResult? Last => _last;
 
-    /// <summary>How far the verification that this node coordinates has come, preferably an operator's; null if there is none.</summary>
+    /// <summary>
+    /// The progress of the verification that this node coordinates, or null if there is none. An operator's verification takes precedence.
+    /// </summary>
     public VerificationProgress? Progress
     {
         get
@@ -82,7 +86,7 @@ internal sealed class ReplicaVerifier(
         }
     }
 
-    /// <summary>Has a database compared soon, with its indexes.</summary>
+    /// <summary>Schedules a comparison of a database, including its indexes.</summary>
     public void Suspect(string database)
     {
         lock (_lock)
@@ -91,17 +95,17 @@ internal sealed class ReplicaVerifier(
         }
     }
 
-    /// <summary>Has the new content of a database compared soon. It is not confirmed until then.</summary>
+    /// <summary>Schedules a comparison of a database's new content. The content is not confirmed until then.</summary>
     public void Replaced(string database)
     {
         lock (_lock)
         {
-            // Only another verification ends the findings that the last one shows to operators.
+            // Only another verification clears the findings that the last one shows to operators.
             _schedule.Replaced(database, runtime.Time.GetTickMs(), needsAll: _last is { Database: null, HasFindings: true });
         }
     }
 
-    /// <summary>Has all databases compared soon, and those that were bad with their indexes.</summary>
+    /// <summary>Schedules a comparison of all databases. For those that were bad, it includes the indexes.</summary>
     public void Demand()
     {
         lock (_lock)
@@ -127,7 +131,7 @@ internal sealed class ReplicaVerifier(
     public Task<VerifyAnswer> VerifyAsync(bool repairs, Caller caller, CancellationToken cancellationToken) =>
         VerifyAsync(() => PlanAll(checksIndexes: true, repairs), caller, cancellationToken);
 
-    /// <summary>Compares one database before this node's file of it is copied. A file that loses is repaired.</summary>
+    /// <summary>Compares one database before this node's file of it is copied. A file that turns out to be wrong is repaired.</summary>
     /// <exception cref="OperationCanceledException">Cancelled, or the node stops.</exception>
     public Task<VerifyAnswer> CompareSourceAsync(string database, CancellationToken cancellationToken)
     {
@@ -224,7 +228,9 @@ internal sealed class ReplicaVerifier(
         }
     }
 
-    /// <summary>Has databases compared, with growing pauses, while they need a verdict. Called every few dozen milliseconds.</summary>
+    /// <summary>
+    /// Compares the databases that need a verdict, with growing pauses, until they have one. Called every few dozen milliseconds.
+    /// </summary>
     public void Examine(IReadOnlyList<string> undecided)
     {
         lock (_lock)
@@ -285,7 +291,7 @@ internal sealed class ReplicaVerifier(
                 isOfContent = _schedule.OnVerified(result, isOfContent, databases.Files.Contains, runtime.Time.GetTickMs());
                 if (result.Index == _lastOfAll?.Index)
                 {
-                    // This node's request has crossed the result.
+                    // This is a repeat of a known result, because this node's request and the result crossed in transit.
                     return;
                 }
 

@@ -3,10 +3,12 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Knows whether this node has missed the log, and decides whether it then fetches the databases that have changed before it installs the
-/// cluster's file (ADR 44). Not thread safe; <see cref="CopyRequests"/> owns it.
-/// <para>Only a read replica does, so that its local reads and offline writes go on if its link fails. A majority may be waiting for a
-/// voter.</para>
+/// Tracks whether this node has fallen behind the start of the leader's log, and decides whether it then fetches the changed databases
+/// before it installs the cluster's file (ADR 44). Not thread safe; <see cref="CopyRequests"/> owns it.
+/// <para>
+/// Only a read replica fetches the databases first, so that its local reads and offline writes continue if its link fails. A voter does
+/// not, because a majority may be waiting for it.
+/// </para>
 /// </summary>
 internal sealed class SnapshotDeferral(bool isReadReplica, TimeProvider time)
 {
@@ -30,7 +32,7 @@ internal sealed class SnapshotDeferral(bool isReadReplica, TimeProvider time)
     /// <summary>The leader has reported that its log begins after an entry which this node lacks.</summary>
     public void OnLacksEntries(LogIndex baseIndex) => _lacked = (baseIndex, time.GetTickMs());
 
-    /// <summary>A copy is arriving, or there is nothing to wait for. The <see cref="PatienceMs"/> begin again.</summary>
+    /// <summary>Restarts the <see cref="PatienceMs"/> timeout, because a copy is arriving or there is nothing to wait for.</summary>
     public void OnProgress() => _progressAtMs = time.GetTickMs();
 
     /// <summary>The cluster's file was installed, so this node follows the log again.</summary>

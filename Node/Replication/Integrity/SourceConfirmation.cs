@@ -6,7 +6,7 @@ using DistDb.Node.Replication.Members;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Has a majority confirm this node's file of a database before it becomes the content of other replicas, as a template or in a move.
+/// Asks a majority to confirm this node's file of a database before it becomes the content of other replicas, as a template or in a move.
 /// All those replicas would be equal, so no later comparison could find a byte that this node's disk has changed. Thread safe.
 /// </summary>
 internal sealed class SourceConfirmation(
@@ -20,7 +20,8 @@ internal sealed class SourceConfirmation(
     /// <summary>Most clusters have a few templates. The limit only keeps dropped ones from accumulating.</summary>
     private const int RememberedMax = 1000;
 
-    // The hash of each template's bytes when it was last confirmed. Its last entry would not do, because damage does not change that.
+    // The hash of each template's bytes when it was last confirmed. The index of its last entry would not be enough, because damage does
+    // not change the index.
     private readonly ConcurrentDictionary<string, UInt128> _confirmed = [];
 
     /// <inheritdoc cref="CopyRecords.IndexOf"/>
@@ -62,7 +63,7 @@ internal sealed class SourceConfirmation(
             VerifyAnswer.Done { Result: var result } when result.HealthOf(directory.Self) != ComparisonVerdict.Healthy =>
                 "no majority of the voters has confirmed this node's file. Start or remove the voters that are down",
 
-            // The comparison has then confirmed another file than the one that the caller has read.
+            // In these cases, the comparison has confirmed a different file from the one that the caller read.
             _ when CopyIndexOf(name) != copyIndex || databases.IsReplacedAfter(name, index) || !databases.Names.Contains(name) =>
                 "it was repaired, restored or dropped at the same time",
             _ => null,

@@ -11,8 +11,8 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Sees to it that each database with a known difference gets a verdict (ADR 9). The leader has such a database compared, and raises an
-/// alarm at once if the marks alone rule out a majority. The other nodes take notes, in case they become the leader. Thread safe.
+/// Ensures that each database with a known difference gets a verdict (ADR 9). The leader has such a database compared, and raises an alarm
+/// at once if the marks alone rule out a majority. The other nodes record the results, in case they become the leader. Thread safe.
 /// </summary>
 /// <param name="submit">Appends an alarm to the log.</param>
 internal sealed partial class VerdictProposer(
@@ -67,7 +67,7 @@ internal sealed partial class VerdictProposer(
             _doubted[name] = (result.Index, runtime.Time.GetTickMs());
         }
 
-        // Damage without a majority gets no verdict, and must not keep the writers waiting for ever.
+        // Damage without a majority gets no verdict, and must not keep the writers waiting forever.
         var mayBeWrong = result.HealthOf(directory.Self) != ComparisonVerdict.Healthy && (result.NeedsVerdict || !result.HasFindings);
         if (_doubted.TryGetValue(name, out var since) && since.Index < result.Index && !mayBeWrong)
         {
@@ -78,7 +78,9 @@ internal sealed partial class VerdictProposer(
     /// <summary>
     /// Whether a database's writes wait, and its strong reads are refused, because a comparison has found this node's file wrong.
     /// </summary>
-    /// <remarks>A repair ends that before the next sweep, or the node would refuse reads although it has reported its recovery.</remarks>
+    /// <remarks>
+    /// A repair ends this state without waiting for the next sweep, or the node would refuse reads although it has reported its recovery.
+    /// </remarks>
     public bool IsDoubted(string name) => _doubted.TryGetValue(name, out var since) && !databases.IsSettledAfter(name, since.Index.Value);
 
     /// <summary>Called every few dozen milliseconds.</summary>
@@ -159,7 +161,9 @@ internal sealed partial class VerdictProposer(
         }
     }
 
-    /// <summary>Whether another comparison could end an alarm: there was none yet, or a voter is back that it has missed.</summary>
+    /// <summary>
+    /// Whether another comparison could end an alarm: there has been none since the alarm, or a voter that missed the last one is back.
+    /// </summary>
     private bool MayEnd(string name, Alarm alarm) =>
         !_compared.TryGetValue(name, out var last)
         || last.Result.Index.Value < alarm.Index

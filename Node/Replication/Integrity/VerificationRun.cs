@@ -13,9 +13,9 @@ namespace DistDb.Node.Replication.Integrity;
 internal sealed record VerificationProgress(int DatabasesDone, int DatabasesTotal, long RowsRead);
 
 /// <summary>
-/// Coordinates one verification, as a series of comparisons. Each is a log entry that names a few databases, for which all nodes report one
-/// hash each. A database with findings is compared again alone. Only then do the nodes report its tables, and learn the result.
-/// A verdict in the log may then follow.
+/// Coordinates one verification, as a series of comparisons. Each is a log entry that lists a few databases, for which all nodes report one
+/// hash each. A database with findings is compared again alone. Only then do the nodes report its tables, and learn the result. A verdict
+/// in the log may then follow.
 /// </summary>
 /// <param name="plan">What to compare.</param>
 /// <param name="members">Returns the members. Those at its start are compared, but the current voters decide.</param>
@@ -36,7 +36,8 @@ internal sealed class VerificationRun(
 )
 {
     /// <summary>
-    /// After each comparison, it waits this many times as long as that took. So it uses a fifth of a core and of the disk.
+    /// After each comparison, the run pauses for this multiple of the comparison's duration, so that it uses a fifth of a core and of the
+    /// disk.
     /// </summary>
     private const int PauseFactor = 4;
 
@@ -54,7 +55,7 @@ internal sealed class VerificationRun(
     private volatile Position _position = new(0, 0, LogIndex.Zero);
     private volatile bool _isHurried;
 
-    /// <summary>How far it has come. Thread safe.</summary>
+    /// <summary>The progress of the verification. Thread safe.</summary>
     public VerificationProgress Progress
     {
         get
@@ -145,7 +146,7 @@ internal sealed class VerificationRun(
 
         if (plan.Kept is not null)
         {
-            // Only the operator can repeat a choice, so its failure must be the answer.
+            // Only the operator can retry the choice of a node, so a failure must be reported as the answer.
             var refusal = verdict is RepairOperation { Keeper: not null }
                 ? (await submit(verdict).WaitAsync(cancellationToken) as WriteResult.NotDone)?.Failure
                 : new(
@@ -201,7 +202,7 @@ internal sealed class VerificationRun(
             }
         }
 
-        // Also without databases, the result shows who took part.
+        // Even without databases, the result shows which nodes took part.
         Add(ResultOf(index, Tally(_ => new(Hash: 0))));
         List<string> suspects = [];
         VerdictOperation? verdict = null;

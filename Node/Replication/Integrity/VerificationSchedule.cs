@@ -6,8 +6,8 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Decides which comparisons this node needs and when, and what their results say about its databases. Without a clock, thread or disk; not
-/// thread safe. Times are in milliseconds of a monotonic clock, unless they are a <see cref="DateTimeOffset"/>.
+/// Decides which comparisons this node needs and when, and what their results say about its databases. It has no clock, thread or disk, and
+/// is not thread safe. Times are in milliseconds of a monotonic clock, unless they are a <see cref="DateTimeOffset"/>.
 /// </summary>
 /// <param name="self">This node.</param>
 /// <param name="options">The intervals.</param>
@@ -24,14 +24,17 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
 
     private const long RepetitionMaxMs = 30_000;
 
-    /// <summary>Clients can raise a suspicion at will. After each comparison for one, the next waits this many times as long.</summary>
+    /// <summary>
+    /// Clients can raise a suspicion at will. After each comparison for a suspicion, the next one waits for this multiple of its duration.
+    /// </summary>
     private const int SuspicionPauseFactor = 20;
 
-    // Databases that were found equal alone while the others were not confirmed yet.
+    // Databases that were compared individually and found equal, while the others were not confirmed yet.
     private readonly HashSet<string> _confirmed = [];
     private readonly HashSet<string> _damagedEverywhere = [];
 
-    // Databases that were bad on this node, until they pass a check with their indexes. Also their copies: the machine may be the cause.
+    // Databases that were bad on this node, until they pass a check with their indexes. This applies to their replacement copies too,
+    // because the machine may be the cause.
     private readonly HashSet<string> _bad = [];
 
     // Databases that differed on any node. They must be compared again, although they may not change.
@@ -64,7 +67,10 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     /// <summary>Whether a database was found equal to a majority's since this node's start or its last copy.</summary>
     public bool IsConfirmed(string database) => !_bad.Contains(database) && (_isAllConfirmed || _confirmed.Contains(database));
 
-    /// <summary>Whether damage in a database is new, and so not caused by the log. Without verifications, that is assumed once.</summary>
+    /// <summary>
+    /// Whether damage in a database is new, and so not caused by the log. If verifications are turned off, the first damage is assumed to
+    /// be new.
+    /// </summary>
     public bool WasIntact(string database) =>
         !_damagedEverywhere.Contains(database)
         && (
@@ -99,8 +105,8 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     }
 
     /// <summary>
-    /// Whether a database is due to be scrubbed. Its name decides when in each period that is, so the work is spread out, and any leader
-    /// can continue it.
+    /// Whether a database is due to be scrubbed. A hash of its name determines its time within each period, so the work is spread out, and
+    /// any leader can continue it.
     /// </summary>
     public Func<string, bool> FindScrubbed(DateTimeOffset now)
     {
@@ -172,10 +178,10 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     }
 
     /// <summary>
-    /// A bad database was replaced with a copy, which must be examined. The machine may be the cause, so the others are verified too. A
-    /// tenant can cause repairs at will, so that happens at most once in ten minutes.
+    /// A bad database was replaced with a copy, which must be examined. The machine may be the cause, so the other databases are verified
+    /// too. A tenant can cause repairs at will, so that happens at most once in ten minutes.
     /// </summary>
-    /// <param name="needsAll">Whether the others must be verified in any case.</param>
+    /// <param name="needsAll">Whether the other databases must be verified in any case.</param>
     public void Replaced(string database, long nowMs, bool needsAll = false)
     {
         _bad.Add(database);
@@ -210,7 +216,7 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     /// <summary>A database was compared alone.</summary>
     /// <param name="database">Its name.</param>
     /// <param name="result">The result.</param>
-    /// <param name="isOfContent">Whether this node has had its current content since that comparison began.</param>
+    /// <param name="isOfContent">Whether this node's content has not been replaced since that comparison began.</param>
     public void OnCompared(string database, VerificationResult result, bool isOfContent)
     {
         if (result.Outcome >= VerificationOutcome.Differs)
@@ -252,7 +258,7 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
 
     /// <summary>A verification of all or of the changed databases has ended.</summary>
     /// <param name="result">Its result.</param>
-    /// <param name="isOfContent">Whether this node has had its current content since that verification began.</param>
+    /// <param name="isOfContent">Whether this node's content has not been replaced since that verification began.</param>
     /// <param name="exists">Whether a database exists.</param>
     /// <param name="nowMs">The time.</param>
     /// <returns>Whether the result counts for this node. It does not while a bad database awaits its examination.</returns>
@@ -303,7 +309,7 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
         }
         else if (result.FirstIndex > _neededAfter)
         {
-            // If all nodes took part and had no majority, they would have none again.
+            // If all nodes took part and had no majority, another verification would not find one either.
             _isNeeded =
                 health == ComparisonVerdict.Silent || !result.Repairs || result.Nodes.Any(node => node.Health == ComparisonVerdict.Silent);
             (_neededAfter, _askAtMs, _backoffMs) = (null, nowMs + _backoffMs, Math.Min(2 * _backoffMs, BackoffMaxMs));

@@ -50,7 +50,7 @@ internal sealed partial class ChangeExpiry(
 
     private async Task PurgeAsync()
     {
-        // The agreed time, because a leader with a fast clock would delete changes that clients have yet to read.
+        // Use the agreed time, because a leader with a fast clock would delete changes that clients have yet to read.
         var (known, nowMs) = (_expiresMs, clock.Read(0));
         var expiredMs = Math.Max(0, nowMs - (long)ageMax.TotalMilliseconds);
         var resetIndex = databases.Time.Current.ResetIndex;

@@ -212,7 +212,7 @@ internal sealed partial class LogArchiving : IDisposable
 
         try
         {
-            // A share can also be unmounted while the node runs, which leaves an empty directory on the node's own disk.
+            // A network share can also be unmounted while the node runs, which leaves an empty directory on the node's own disk.
             _hasVanished = true;
             _memory?.Observe(hasFiles: Directory.Exists(_options.Folder) && Directory.EnumerateFiles(_options.Folder).Any());
             _hasVanished = false;
@@ -237,7 +237,7 @@ internal sealed partial class LogArchiving : IDisposable
     {
         if (!_hasVanished)
         {
-            // First, because the backlog of a node that has just started could take the room of the next backup.
+            // This comes first, because the backlog of a node that has just started could take the room of the next backup.
             Room.Measure();
             using var scope = new DiskScope(DiskUse.Write);
             var takenBytes = Room.TakenBytes;

@@ -7,8 +7,8 @@ using DistDb.Node.Telemetry;
 namespace DistDb.Node.Replication.Maintenance;
 
 /// <summary>
-/// Raises the cluster's <see cref="ProtocolVersion"/> once all members support this node's, and none postpones that. Afterwards it marks
-/// this node's log, so that the previous release refuses the folder (docs/adr/0031).
+/// Raises the cluster's <see cref="ProtocolVersion"/> once all members support this node's version, and none postpones the upgrade.
+/// Afterwards it marks this node's log, so that the previous release refuses the directory (docs/adr/0031).
 /// </summary>
 internal sealed partial class ProtocolUpgrade(
     RaftLoop raft,

@@ -52,7 +52,8 @@ internal sealed partial class SqliteUpgrade(
             newest == databases.Library
             || !raft.Leadership.IsLeader
             || !isReady
-            // The trial needs each database. One that no node has must not block the change, because its restore waits for that.
+            // The trial needs each database. A database that no node has must not block the change, because its restore waits for the
+            // change.
             || health.Faulty.Values.Any(file => file.AwaitsReplacement)
             || databases.Missing.All.Keys.Any(mayBeAtPeer)
             || !_change.IsCompleted

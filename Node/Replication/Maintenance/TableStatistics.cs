@@ -25,8 +25,8 @@ internal sealed partial class TableStatistics(
 )
 {
     /// <summary>
-    /// The node gives smaller tables no first statistics by itself. They would help little, and mislead SQLite as soon as an import has
-    /// filled the table.
+    /// The node does not automatically create the first statistics for tables with fewer rows than this. They would help little, and
+    /// mislead SQLite as soon as an import has filled the table.
     /// </summary>
     private const int RowsMin = 100;
 
@@ -125,7 +125,7 @@ internal sealed partial class TableStatistics(
         {
             if (_updates.TryGetValue(database, out var last) && (last.Position, last.RowsMin) == (position, rowsMin))
             {
-                // The update's own entry is no reason for another one, and a failure is.
+                // The update's own entry does not call for another update, but a failure does.
                 _updates[database] = last with { Position = result is WriteResult.Done done ? Math.Max(position, done.Index.Value) : -1 };
             }
         }

@@ -5,8 +5,8 @@ namespace DistDb.Node.Replication.Members;
 
 /// <summary>
 /// Decides when a node with a new log may vote. A log is new at the beginning of a cluster, but also if it was lost. In the second case,
-/// the node no longer knows its earlier votes, and another vote could elect a leader that lacks acknowledged writes. So it first asks the
-/// other nodes: a new cluster begins only if none of them has a history. Otherwise this node waits until the leader adds it.
+/// the node no longer knows its earlier votes, and another vote could elect a leader that lacks acknowledged writes. It therefore first
+/// asks the other nodes: a new cluster begins only if none of them has a history. Otherwise this node waits until the leader adds it.
 /// </summary>
 /// <param name="others">The other nodes of the new cluster.</param>
 /// <param name="timeout">How long to wait for all nodes; after that, a majority is enough.</param>
@@ -19,8 +19,8 @@ internal sealed class ClusterBootstrap(IReadOnlyCollection<NodeId> others, TimeS
     private bool _hasWarned;
 
     /// <summary>
-    /// Whether to wait for the whole timeout after a majority was met. That is the time to meet nodes that joined later, and may be the
-    /// only ones with a history.
+    /// Whether to wait for the whole timeout after a majority has been reached. This leaves time to reach nodes that joined later, and may
+    /// be the only ones with a history.
     /// </summary>
     public bool ExpectsMoreNodes { get; init; }
 

@@ -64,7 +64,7 @@ internal sealed partial class FormationWatch(
         }
     }
 
-    /// <summary>Whether nothing but an empty folder tells this node that its cluster is new.</summary>
+    /// <summary>Whether nothing but an empty directory tells this node that its cluster is new.</summary>
     private static bool FoundsAlone(ClusterSettings cluster, ReplicationOptions options) =>
         cluster.Nodes.Count == 1 && !options.StartsFromBackup;
 

@@ -4,8 +4,8 @@ using DistDb.Node.Storage;
 namespace DistDb.Node.Replication.Members;
 
 /// <summary>
-/// Remembers that a node has founded a cluster alone. Such a node cannot tell a new cluster from a new disk, because its command names no
-/// other node. So its cluster may have existed already, with nodes that joined later and were not reachable (ADR 8).
+/// Remembers that a node has founded a cluster alone. Such a node cannot tell a new cluster from a new disk, because its command line lists
+/// no other node. Its cluster may therefore have existed already, with nodes that joined later and were not reachable (ADR 8).
 /// <code>
 /// founded   empty; exists from the founding until the node finds an older cluster, or is recovered
 /// split     why the node has stopped; it does not start while this exists
@@ -35,7 +35,7 @@ internal sealed class FounderMark(NodeFolder folder)
         }
     }
 
-    /// <summary>Records that the node founds a cluster now. That is on disk when this returns.</summary>
+    /// <summary>Records that the node founds a cluster now. The record is on disk when this returns.</summary>
     /// <exception cref="IOException">The disk failed.</exception>
     public void Set() => DurableFile.Write(FoundedPath, "");
 
@@ -49,7 +49,7 @@ internal sealed class FounderMark(NodeFolder folder)
     /// <summary>Handles a node of another cluster that has this node as a member, with an earlier log. Thread safe.</summary>
     /// <param name="peer">That node's id.</param>
     /// <param name="address">Its URL.</param>
-    /// <returns>Why this node must stop; null if it is no founder.</returns>
+    /// <returns>Why this node must stop; null if it is not a founder.</returns>
     /// <exception cref="IOException">The disk failed.</exception>
     public string? OnClaim(int peer, string address)
     {

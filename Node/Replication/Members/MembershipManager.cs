@@ -70,11 +70,12 @@ internal sealed partial class MembershipManager(
 
         if (view.Membership.Find(self) is { LogId: 0 })
         {
-            // Raft refuses every change before the first configuration. A request that is repeated could take the turn of that for ever.
+            // Raft refuses every change before the first configuration. A request that is retried could otherwise take the first
+            // configuration's turn forever.
             return null;
         }
 
-        // The repetition of a request that has taken effect must not report that nothing was done.
+        // A retry of a request that has taken effect must not report that nothing was done.
         if (!MembershipPolicy.IsDone(view.Membership, change) && authorize(request.Caller) is { } refusal)
         {
             return refusal;

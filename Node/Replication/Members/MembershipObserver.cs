@@ -44,7 +44,7 @@ internal sealed class MembershipObserver(
         {
             IsAdvertised = cluster.IsAdvertised,
 
-            // A report from before a snapshot does not show which databases that has made missing.
+            // A report from before a snapshot does not show which databases the snapshot has made missing.
             LacksDatabases = node =>
                 reports.HoldingsOf(node) is not { } has || has.Last < log.BaseIndex || has.MissingCount > missing.All.Count,
             CountMissing = node => node == self ? missing.All.Count : reports.HoldingsOf(node)?.MissingCount ?? 0,

@@ -197,8 +197,8 @@ internal static class MembershipPolicy
         );
 
     /// <summary>
-    /// Updates a member that has another log than recorded. If none was recorded and the node reports that it has never voted, it stays a
-    /// voter; otherwise it must receive the log again first.
+    /// Updates a member whose log differs from the recorded one. If none was recorded and the node reports that it has never voted, it
+    /// stays a voter; otherwise it must receive the log again first.
     /// </summary>
     private static Member Renewed(Member member, ulong logId, MembershipFacts facts) =>
         member with
@@ -234,8 +234,10 @@ internal static class MembershipPolicy
 /// <param name="LogId">The id of its log.</param>
 /// <param name="Master">The node that accepts schema changes.</param>
 /// <param name="IsNewLeader">Whether it was elected only a moment ago.</param>
-/// <param name="Met">The connected nodes, and what the process at each address reported about itself. A process that connects with a
-/// member's id may be another one.</param>
+/// <param name="Met">
+/// The connected nodes, and what the process at each address reported about itself. A process that connects with a member's id may be a
+/// different node.
+/// </param>
 /// <param name="Followers">The progress of the other members.</param>
 /// <param name="Dead">The members that have not responded for so long that they should be removed.</param>
 internal sealed record MembershipFacts(

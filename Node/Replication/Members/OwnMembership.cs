@@ -29,7 +29,7 @@ internal sealed class OwnMembership(
     /// <summary>Whether this node is a member with its current log. False until it is added, or added again.</summary>
     public bool IsMember => directory.Membership.Find(Self)?.LogId == storage.LogId;
 
-    /// <summary>Whether this node is meant to vote, but is no voter yet.</summary>
+    /// <summary>Whether this node is meant to vote, but is not a voter yet.</summary>
     public bool AwaitsVote => !cluster.IsReadReplica && !directory.Membership.IsVoter(Self);
 
     /// <summary>Whether this node asks an existing cluster to add it.</summary>
@@ -39,12 +39,13 @@ internal sealed class OwnMembership(
     public IReadOnlyList<int> MemberIds => [.. directory.Membership.Members.Select(member => member.Id.Value)];
 
     /// <summary>
-    /// Whether this node was started with a new log next to an existing cluster, and should join it: it has discovered the cluster, or
-    /// the cluster was formed with a smaller <c>n</c>. A member that has lost its log is not meant, because the leader renews that one.
+    /// Whether this node was started with a new log next to an existing cluster, and should join it: it has discovered the cluster, or the
+    /// cluster was formed with a smaller <c>n</c>. This does not apply to a member that has lost its log, because the leader renews such a
+    /// member.
     /// </summary>
     private bool HasFoundCluster => (cluster.HasSeeds && transport.HasMetCluster) || _isNewcomer;
 
-    /// <summary>Looks whether one of the initial nodes belongs to a cluster that does not have this node.</summary>
+    /// <summary>Checks whether one of the initial nodes belongs to a cluster that does not have this node.</summary>
     public void Sweep() =>
         _isNewcomer |= cluster.Nodes.Any(node =>
             node != Self && transport.IdentityOf(node) is { HasHistory: true, IsJoining: false } peer && !peer.Members.Contains(Self.Value)

@@ -7,7 +7,9 @@ namespace DistDb.Node.Replication.Members;
 /// <summary>The latest status reports of the peers. Thread safe.</summary>
 internal sealed class PeerReports(IPeerTransport transport, TimeProvider time)
 {
-    /// <summary>Nodes report four times a second. One that is frozen or cut off stays connected, but is no part of a majority.</summary>
+    /// <summary>
+    /// Nodes report four times a second. A node that is frozen or cut off stays connected, but does not count towards a majority.
+    /// </summary>
     private const long DiskReportAgeMaxMs = 2000;
 
     /// <summary>A peer that gets no entry or chunk for this long is not catching up.</summary>
@@ -70,7 +72,7 @@ internal sealed class PeerReports(IPeerTransport transport, TimeProvider time)
     public bool IsTrusted(NodeId peer, string name) =>
         TroubleOf(peer) < int.MaxValue && _reports.GetValueOrDefault(peer)?.Suspects.Contains(name) != true;
 
-    /// <summary>Whether a peer has just reported that it lacks or suspects a file, or too many files to name them.</summary>
+    /// <summary>Whether a peer has just reported that it lacks or suspects a file, or too many files to list them.</summary>
     public bool ReportsLossOf(NodeId peer, string name) =>
         DiskOf(peer) is not null && (!IsTrusted(peer, name) || _reports[peer].Suspects.Count >= NodeReport.SuspectsMax);
 }

@@ -44,7 +44,7 @@ internal sealed record ActivityItem(
     /// <summary>The id of the transaction or write that it waits for, or null.</summary>
     public string? BlockedBy { get; init; }
 
-    /// <summary>The error for the client of what was cancelled.</summary>
+    /// <summary>The error for a client whose statement or transaction was cancelled.</summary>
     public static Failure Cancellation(string what) =>
         new(FailureCode.Cancelled, $"The {what} was cancelled by a user, and has changed nothing.");
 
@@ -94,7 +94,7 @@ internal sealed record ActivityItem(
     }
 
     /// <summary>This item while it waits on the leader.</summary>
-    /// <param name="blocker">The id of the transaction or write that has its database, or null.</param>
+    /// <param name="blocker">The id of the transaction or write that holds the write lock of its database, or null.</param>
     public ActivityItem WaitingFor(string? blocker) =>
         this with
         {
@@ -107,7 +107,9 @@ internal sealed record ActivityItem(
         };
 }
 
-/// <summary>The ids of activity: a letter for the kind, the node that has received it, a hyphen, and something unique there.</summary>
+/// <summary>
+/// The ids of activity: a letter for the kind, the node that has received it, a hyphen, and a suffix that is unique on that node.
+/// </summary>
 internal static class ActivityId
 {
     /// <summary>Nodes number their writes from 1 after each start, so the id has a part of their incarnation.</summary>
@@ -125,7 +127,7 @@ internal static class ActivityId
 
     public static bool IsOfWrite(string id) => id.StartsWith('w');
 
-    /// <summary>The words that follow what a timeout has waited for; empty for null.</summary>
+    /// <summary>The suffix that a timeout message adds to identify the activity that it waited for; empty if the id is null.</summary>
     public static string Mention(string? id) => id is null ? "" : $" ({id} in GET /activity)";
 
     /// <summary>The node in an id; null if the text is not an id.</summary>

@@ -10,7 +10,7 @@ internal sealed class RunningReads(NodeId self, StatementStatistics statistics, 
 {
     private readonly ConcurrentDictionary<long, Read> _reads = [];
 
-    // Random, so that an id from before a restart names nothing.
+    // Random, so that an id from before a restart matches no query.
     private long _lastNumber = runtime.NextRandom(int.MaxValue);
 
     /// <summary>Adds a query. The caller must dispose it.</summary>

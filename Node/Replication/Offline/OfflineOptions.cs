@@ -11,13 +11,18 @@ internal sealed record OfflineOptions
     /// <summary>Maximum size of the outbox, which is also in memory. Default 128 MiB, about 150,000 small writes.</summary>
     public long OutboxBytesMax { get; init; } = 128 << 20;
 
-    /// <summary>Whether later writes to a database pass a conflict. Default false, because they may depend on it.</summary>
+    /// <summary>
+    /// Whether later writes to a database may overtake a conflicting write. Default false, because they may depend on it.
+    /// </summary>
     public bool ContinuesAfterConflict { get; init; }
 
     /// <summary>A node is cut off if it has not known a leader for this long. Default 1 s, which is enough for an election.</summary>
     public TimeSpan LeaderlessMax { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>How long a write waits for the last batch of the outbox, so that it need not go behind it. Default 2 s.</summary>
+    /// <summary>
+    /// How long a write waits for the last batch of the outbox, so that the write does not have to be queued behind that batch. Default 2
+    /// s.
+    /// </summary>
     public TimeSpan DrainWaitMax { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>The pause after a submission that has made no progress. Default 500 ms.</summary>

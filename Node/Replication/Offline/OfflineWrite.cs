@@ -40,7 +40,10 @@ internal sealed record OfflineWrite(string Id, WriteCommand Command, IReadOnlyLi
 
     public string Database => Command.Database;
 
-    /// <summary>Whether its database is gone. Then it is a conflict that a later database of that name never sees.</summary>
+    /// <summary>
+    /// Whether the write's database no longer exists. Such a write is kept as a conflict, separate from the writes to any later database
+    /// with the same name.
+    /// </summary>
     public bool IsOrphan => DatabaseId.StartsWith(OrphanPrefix, StringComparison.Ordinal);
 
     /// <summary>The name of its queue in the outbox.</summary>

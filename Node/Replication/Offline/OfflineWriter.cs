@@ -9,7 +9,7 @@ using DistDb.Node.Replication.Writes;
 namespace DistDb.Node.Replication.Offline;
 
 /// <summary>
-/// Handles writes with <c>"offline": true</c>: replicates them if it can, and otherwise puts them into the outbox. Thread safe.
+/// Handles writes with <c>"offline": true</c>: replicates them if possible, and otherwise puts them into the outbox. Thread safe.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The sources need no disposal.")]
 internal sealed class OfflineWriter(Outbox outbox, OfflineService host, OfflineOptions options, NodeRuntime runtime)
@@ -56,13 +56,13 @@ internal sealed class OfflineWriter(Outbox outbox, OfflineService host, OfflineO
 
         if (NumberedId.TryParse(key, out _))
         {
-            // The session's next write could overtake it. The leader would then refuse it for ever, and it would block the outbox.
+            // The session's next write could overtake it. The leader would then refuse it forever, and it would block the outbox.
             return new WriteResult.NotDone(
                 new(FailureCode.BadRequest, $"An offline write cannot have a numbered id like \"{key}\"; use an id of another form.")
             );
         }
 
-        // A repetition waits for the first request, which may end up in the outbox.
+        // A retry waits for the first request, which may end up in the outbox.
         var keyLock = runtime.NewCompletion();
         while (TryLockKey((write.Database, key), keyLock.Task) is { } earlier)
         {
@@ -119,7 +119,8 @@ internal sealed class OfflineWriter(Outbox outbox, OfflineService host, OfflineO
     }
 
     /// <summary>
-    /// Under steady load, each write would otherwise find the one before it in the outbox, and none would be committed at once.
+    /// Waits briefly for a nearly empty outbox to drain. Under steady load, each write would otherwise find its predecessor in the outbox,
+    /// and no write would be committed directly.
     /// </summary>
     private async Task WaitUntilEmptyAsync(string database)
     {
@@ -173,7 +174,7 @@ internal sealed class OfflineWriter(Outbox outbox, OfflineService host, OfflineO
             WriteResult.NotDone when unknown is not null => unknown,
             WriteResult.NotDone { Failure.Code: FailureCode.NotMaster } when isFirst || IsCutOff => _schemaChange,
 
-            // A schema change cannot wait in the outbox, so it passes it.
+            // A schema change cannot wait in the outbox, so it bypasses the outbox.
             WriteResult.NotDone { Failure.Code: FailureCode.NotMaster } => await host.WriteAsync(
                 request.Write,
                 request.Timeout,
@@ -199,7 +200,8 @@ internal sealed class OfflineWriter(Outbox outbox, OfflineService host, OfflineO
             };
             if (unknown is not null && (kept.HasKeys || kept.DatabaseId != idBeforeAttempt))
             {
-                // The leader may have executed it with other values than the client would be told, or in an earlier database of this name.
+                // The leader may have executed it with values that differ from those that the client would be told, or in an earlier
+                // database of this name.
                 return unknown;
             }
 

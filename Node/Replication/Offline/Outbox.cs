@@ -23,7 +23,7 @@ namespace DistDb.Node.Replication.Offline;
 /// </summary>
 internal sealed class Outbox : IDisposable
 {
-    /// <summary>As much as a log entry. A single write may be larger.</summary>
+    /// <summary>The same size as a log entry. A single write may be larger.</summary>
     private const long BatchBytesMax = 1 << 20;
 
     private static readonly Failure _forgotten = new(
@@ -56,8 +56,8 @@ internal sealed class Outbox : IDisposable
     }
 
     /// <summary>
-    /// Raised with a database whose waiting writes have changed in another way than by a new one or a commit, or have all been committed.
-    /// The handler must not call the outbox.
+    /// Raised with the name of a database when all of its waiting writes have been committed, or when they change for any reason other than
+    /// a new write or a commit. The handler must not call the outbox.
     /// </summary>
     public event Action<string>? Rearranged;
 
@@ -142,7 +142,7 @@ internal sealed class Outbox : IDisposable
                 _seen[database] = Math.Max(_seen.GetValueOrDefault(database), write.Settled);
             }
 
-            // After a failure, it may be on disk.
+            // After a storage failure, the write may be on disk.
             if (_failure is null)
             {
                 _queues[database].Unsettled.Remove(write.Number);
@@ -173,7 +173,7 @@ internal sealed class Outbox : IDisposable
         }
     }
 
-    /// <summary>The number of a database's writes that are no conflicts.</summary>
+    /// <summary>The number of a database's writes that are not conflicts.</summary>
     public int CountWaiting(string database)
     {
         lock (_lock)
@@ -212,8 +212,10 @@ internal sealed class Outbox : IDisposable
         }
     }
 
-    /// <summary>Makes conflicts wait again, in their old places.</summary>
-    /// <param name="id">One conflict; null for all of the database. Then the writes behind them are changed too.</param>
+    /// <summary>Returns conflicting writes to the waiting state, in their original positions.</summary>
+    /// <param name="id">
+    /// The id of one conflict, or null for all conflicts of the database. With null, the writes behind them are changed too.
+    /// </param>
     /// <param name="change">Returns the write to submit, for example with another token. It may throw; then nothing is changed.</param>
     /// <param name="withOrphans">Whether to select orphans if no other write matches.</param>
     /// <returns>Why that is not possible, or null.</returns>
@@ -244,7 +246,7 @@ internal sealed class Outbox : IDisposable
             return null;
         }
 
-        // The number of a conflict is settled.
+        // A conflict's number is already settled, so the write needs a new one.
         OfflineWrite Renumber(OfflineWrite write) =>
             write.With(context => context with { Number = Draw().Number }) with
             {
@@ -286,7 +288,10 @@ internal sealed class Outbox : IDisposable
         }
     }
 
-    /// <summary>The databases that need a round and have none. Empty at once if another thread waits for the disk.</summary>
+    /// <summary>
+    /// The databases that need a round and have none in progress. Returns an empty list immediately if another thread is waiting for the
+    /// disk.
+    /// </summary>
     /// <exception cref="StorageFailedException">The storage has failed: the node must stop.</exception>
     public List<string> FindDue()
     {
@@ -401,7 +406,7 @@ internal sealed class Outbox : IDisposable
         }
     }
 
-    /// <summary>The first write of a database that is no conflict, or null.</summary>
+    /// <summary>The first write of a database that is not a conflict, or null.</summary>
     public OfflineWrite? FindNext(string database)
     {
         lock (_lock)
@@ -450,7 +455,7 @@ internal sealed class Outbox : IDisposable
     }
 
     /// <summary>
-    /// Makes the writes to an earlier database of this name orphans. Every use of a queue begins with this, so the clients of the next
+    /// Marks the writes to an earlier database with this name as orphans. Every use of a queue begins with this, so the clients of the next
     /// database, who may be another tenant, never get these writes as their own.
     /// </summary>
     private void SetOrphansAside(string database)
@@ -499,7 +504,7 @@ internal sealed class Outbox : IDisposable
         Array.ForEach(saved, Insert);
         Totals = Totals with { Bytes = _size.Bytes };
 
-        // Before the client gets its answer, because a change of a deleted file is not on disk.
+        // This must happen before the client gets its answer, because a change to a deleted file is not durable.
         RestoreFile();
     }
 
@@ -606,10 +611,10 @@ internal sealed class Outbox : IDisposable
         /// <summary>The numbers of the waiting writes, and of those that have only begun, with what the replica had seen then.</summary>
         public SortedDictionary<long, long> Unsettled { get; } = [];
 
-        /// <summary>The writes that are no conflicts.</summary>
+        /// <summary>The number of writes that are not conflicts.</summary>
         public int WaitingCount { get; set; }
 
-        /// <summary>Whether it has a round.</summary>
+        /// <summary>Whether a round is in progress.</summary>
         public bool IsSending { get; set; }
 
         /// <summary>Whether a waiting write may have been executed, which the next epoch start will show.</summary>
@@ -621,7 +626,7 @@ internal sealed class Outbox : IDisposable
 }
 
 /// <summary>The size of an outbox.</summary>
-/// <param name="WaitingCount">The writes that are no conflicts.</param>
+/// <param name="WaitingCount">The number of writes that are not conflicts.</param>
 /// <param name="Bytes">The approximate size of all writes.</param>
 internal sealed record OutboxTotals(int WaitingCount, int ConflictCount, long Bytes);
 

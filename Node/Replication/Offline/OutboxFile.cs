@@ -18,7 +18,7 @@ namespace DistDb.Node.Replication.Offline;
 ///         and for a conflict: its time in ms, FailureCode, detail, SQLite's code, statement
 /// </code>
 /// </summary>
-/// <param name="createFolder">Creates the file's folder, in case it was deleted.</param>
+/// <param name="createFolder">Creates the file's directory, in case it was deleted.</param>
 internal sealed class OutboxFile(string path, Action createFolder) : IDisposable
 {
     /// <summary>The file's <c>user_version</c>.</summary>
@@ -27,7 +27,7 @@ internal sealed class OutboxFile(string path, Action createFolder) : IDisposable
     /// <summary>Enough for years at the highest rate of writes, and for millions of starts.</summary>
     private const long ReservedCount = 1L << 40;
 
-    /// <summary>The program that has deleted the file may still be at work, and delete the new one too.</summary>
+    /// <summary>The program that has deleted the file may still be running, and delete the new one too.</summary>
     private const int RestoreAttemptsMax = 50;
 
     private const string Create = """
@@ -40,7 +40,7 @@ internal sealed class OutboxFile(string path, Action createFolder) : IDisposable
 
     private SqliteConnection? _connection;
 
-    // The open file. If the path is a symbolic link, this is its target, beside which SQLite keeps the write-ahead log.
+    // The open file. If the path is a symbolic link, this is its target, next to which SQLite keeps the write-ahead log.
     private volatile string? _openPath;
     private bool _isDisposed;
 
@@ -250,7 +250,7 @@ internal sealed class OutboxFile(string path, Action createFolder) : IDisposable
             throw new InvalidDataException($"It has the format {version}, which may be from a newer version of DistDb.");
         }
 
-        // SQLite ignores a failed sync of the folder, in which its write-ahead log may be new.
+        // SQLite ignores a failed sync of the directory, in which its write-ahead log may be new.
         FolderSync.Flush(Path.GetDirectoryName(path)!);
     }
 }

@@ -7,7 +7,7 @@ using DistDb.Node.Replication.Writes;
 namespace DistDb.Node.Replication.Offline;
 
 /// <summary>
-/// Submits the <see cref="Outbox"/> while this node reaches a majority: for each database one round after the other. Like
+/// Submits the <see cref="Outbox"/> while this node can reach a majority, one round at a time for each database. Like
 /// <see cref="OfflineWriter"/>, it continues in the caller's context.
 /// </summary>
 /// <param name="requestTimeout">The time limit of an epoch start, and the shortest one of a write.</param>
@@ -20,7 +20,9 @@ internal sealed partial class OutboxSubmitter(
     ILogger logger
 )
 {
-    /// <summary>The batches of this many databases leave most of the pending writes to clients.</summary>
+    /// <summary>
+    /// The number of databases that are submitted concurrently. Their batches leave most of the limit on pending writes to clients.
+    /// </summary>
     private const int RoundsMax = 8;
 
     private static readonly Failure _replaced = new(
@@ -116,7 +118,7 @@ internal sealed partial class OutboxSubmitter(
     }
 
     /// <summary>Sends a batch, up to a write whose database is no longer the same.</summary>
-    /// <returns>The writes before the first that has failed, and that one with its error.</returns>
+    /// <returns>The writes before the first failure, and the failed write with its error.</returns>
     private async Task<(List<OfflineWrite> Committed, OfflineWrite? Failed, Failure? Failure)> SendAsync(List<OfflineWrite> batch)
     {
         List<Task<WriteResult>> answers = [];

@@ -12,8 +12,8 @@ using DistDb.Node.Telemetry;
 namespace DistDb.Node.Replication.Offline;
 
 /// <summary>
-/// The committed data plus the outbox: a <see cref="TentativeDatabase"/> for each database that needs one. A copy is made when it is used,
-/// and again if the database or the outbox has changed underneath. The replica itself is only read. Thread safe.
+/// Provides a view of the committed data plus the outbox, with a <see cref="TentativeDatabase"/> for each database that needs one. A copy
+/// is made when it is used, and again if the database or the outbox has changed underneath. The replica itself is only read. Thread safe.
 /// </summary>
 /// <param name="folder">Where the copies are; the node empties it at its start.</param>
 /// <param name="stopping">Cancelled when the node stops.</param>
@@ -31,18 +31,18 @@ internal sealed class TentativeCopies(
     /// <summary>Each needs disk space and file handles. The least recently used are deleted first.</summary>
     private const int CopiesMax = 32;
 
-    /// <summary>A database of this size is copied in a few milliseconds, so its copy is never outdated.</summary>
+    /// <summary>A database of this size is copied in a few milliseconds, so an outdated copy of it is never reused.</summary>
     private const long SmallBytesMax = 1 << 20;
 
-    /// <summary>The same for this many writes in the outbox.</summary>
+    /// <summary>Likewise, this many writes from the outbox are replayed in a few milliseconds.</summary>
     private const int FewWritesMax = 100;
 
-    /// <summary>A copy with more may be outdated for this many times as long as it took to make.</summary>
+    /// <summary>A larger copy may be reused while it is outdated, for this multiple of the time that it took to make.</summary>
     private const int ReuseFactor = 10;
 
     /// <summary>
-    /// And at least for this long. Writes wait behind a conflict for hours, while other clients change the database. Each of them would
-    /// otherwise copy it.
+    /// The minimum time for which such a copy is reused. Writes can wait behind a conflict for hours while other clients change the
+    /// database, and each write would otherwise copy the database again.
     /// </summary>
     private static readonly TimeSpan _reuseMin = TimeSpan.FromSeconds(5);
 
@@ -218,7 +218,9 @@ internal sealed class TentativeCopies(
         );
     }
 
-    /// <summary>Waits for the lock of a current copy. If the time is over first, a copy that has begun is still completed.</summary>
+    /// <summary>
+    /// Waits for the lock of an up-to-date copy. If the deadline passes first, a copy that is already being made is still completed.
+    /// </summary>
     private async Task<CopyLock> EnterAsync(string database, LogIndex minIndex, Deadline deadline, CancellationToken cancellationToken)
     {
         if (databases.RefusalToWrite(database) is { } refusal)
@@ -318,7 +320,8 @@ internal sealed class TentativeCopies(
         slot.DeleteCopy();
         var (started, revision, creation) = (runtime.Time.GetTimestamp(), slot.Revision, databases.CreationOf(database));
 
-        // Before the copy, so that a write which is committed in between is in both. Its receipt shows that.
+        // Read the outbox before making the copy, so that a write which is committed in between appears in both. Its receipt reveals the
+        // duplicate.
         var writes = outbox.List(name => name == database).SelectMany(queue => queue.Writes).Where(write => write.Conflict is null);
         var path = DatabaseFile.PathIn(Path.Combine(folder, $"tentative-{runtime.NewGuid():N}"), database);
         TentativeDatabase? copy = null;

@@ -55,8 +55,8 @@ internal sealed class ChangeReader(
     }
 
     /// <summary>
-    /// Checks whether a position that this node has not reached is beyond the end of the log. Then it is from another cluster, or from
-    /// before this one was restored.
+    /// Checks whether a position that this node has not reached is beyond the end of the log. Such a position is from another cluster, or
+    /// from before this cluster was restored.
     /// </summary>
     /// <returns>Null if it is not, or if that is unknown.</returns>
     public async Task<ChangesResult.Gone?> FindBeyondLogAsync(ChangePosition from, CancellationToken cancellationToken)

@@ -7,8 +7,8 @@ using DistDb.Node.Replication.Monitoring;
 namespace DistDb.Node.Replication.Reads;
 
 /// <summary>
-/// The remaining rows of a query, while this node's content is verified. Dispose it soon, and immediately when <see cref="Stopped"/> is
-/// cancelled.
+/// The remaining rows of a query, which can be read as long as this node's content is trusted. Dispose this object soon, and immediately
+/// when <see cref="Stopped"/> is cancelled.
 /// </summary>
 internal sealed class QueryRows : IDisposable
 {

@@ -11,16 +11,17 @@ namespace DistDb.Node.Replication.Reads;
 /// barrier first, including queries, transactions, backups and the change feed. Thread safe.
 /// </summary>
 /// <param name="scheduler">May defer entries on a follower.</param>
-/// <param name="position">What the files have, and what clients may know.</param>
+/// <param name="position">Tracks which entries the files contain, and which entries clients may have seen.</param>
 /// <param name="health">Strong reads need content that is not suspect.</param>
 /// <param name="availability">Whether this node serves clients.</param>
 /// <param name="readIndex">Returns an index that a majority has confirmed, as <see cref="Consensus.RaftLoop.ReadIndexAsync"/>.</param>
-/// <param name="findLeasedIndex">Returns such an index if this node's lease gives one at once; otherwise null.</param>
+/// <param name="findLeasedIndex">Returns such an index if this node's lease provides one immediately; otherwise null.</param>
 /// <param name="leasedIndex">Waits for such an index, for a read that may use a lease.</param>
 /// <param name="staleness">Returns how old data can be that includes an entry; null if that is unknown.</param>
 /// <param name="flushGroup">Makes a database's commit group send its commits, and waits for their result; null without a group.</param>
-/// <param name="waitMax">How long a read waits for other nodes, however late its deadline is, so that its client can try another
-/// one.</param>
+/// <param name="waitMax">
+/// How long a read waits for other nodes, regardless of its deadline, so that its client can try a different node.
+/// </param>
 /// <param name="time">The clock.</param>
 internal sealed class ReadBarrier(
     WriteScheduler scheduler,
@@ -94,7 +95,7 @@ internal sealed class ReadBarrier(
         // A snapshot may have skipped those entries.
         failure ??= await AdmitReadAsync(database, isStrong, deadline, cancellationToken);
 
-        // Only now, because the entries that the read has waited for may have raised or ended an alarm.
+        // This check comes last, because the entries that the read has waited for may have raised or cleared an alarm.
         failure ??= isStrong && database is not null ? FindDifference(database) : null;
         return failure is not null && isTooOld
             ? failure with

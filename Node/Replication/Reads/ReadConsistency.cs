@@ -15,8 +15,8 @@ internal readonly record struct ReadConsistency(bool IsStrong = false, LogIndex 
     public bool MayUseLease { get; init; }
 
     /// <summary>
-    /// Whether a strong read leaves this node's commit group alone (ADR 58). That is for the beginning of a transaction, which reads
-    /// nothing yet, and may well become a member of that group.
+    /// Whether a strong read skips the wait for this node's commit group (ADR 58). This is used at the beginning of a transaction, which
+    /// reads nothing yet and may well become a member of that group.
     /// </summary>
     public bool IgnoresGroup { get; init; }
 

@@ -94,7 +94,7 @@ internal sealed class ReadService(
             deadline = time.DeadlineAfter(limits.Time);
         }
 
-        // Only now, because the client may wait for a database that this node did not have yet.
+        // This comes after the wait, because the client may have waited for a database that this node did not have yet.
         var id = authority.IdOf(database);
         read?.Database = id;
         var (copy, index, uncopied) = consistency.IsTentative
@@ -117,7 +117,7 @@ internal sealed class ReadService(
         var refusal = authority.Check(limits.Caller, database, limits.AsOf ?? id?.Creation);
         if (refusal is not null || outcome is null || !guard.CanServe(database, isLocal: !consistency.IsStrong))
         {
-            // The token or the database has ended in the meantime, or the content was found to be bad.
+            // The token became invalid or the database was dropped in the meantime, or the content was found to be bad.
             (outcome as ReadOutcome.RowsBegun)?.Rest.Dispose();
             lease?.Dispose();
             return new QueryResult.NotDone(refusal ?? guard.Unavailable(database));

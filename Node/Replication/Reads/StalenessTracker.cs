@@ -4,11 +4,11 @@ namespace DistDb.Node.Replication.Reads;
 
 /// <summary>
 /// Measures how old this node's data can be: the time since it asked a majority for an index that it has applied by now. That index
-/// includes every write that was acknowledged before the question. A heartbeat proves nothing of the kind: it may have waited in a socket
-/// for a minute, or come from a leader that does not know of its successor. Thread safe.
+/// includes every write that was acknowledged before the request. A heartbeat gives no such guarantee: it may have waited in a socket for a
+/// minute, or come from a leader that does not know of its successor. Thread safe.
 /// </summary>
 /// <param name="readIndex">Returns an index that a majority has confirmed, as <see cref="Consensus.RaftLoop.ReadIndexAsync"/>.</param>
-/// <param name="uptime">Reads a clock that goes on while the machine sleeps.</param>
+/// <param name="uptime">Reads a clock that keeps running while the machine sleeps.</param>
 internal sealed class StalenessTracker(ReplicaPosition position, Func<CancellationToken, Task<LogIndex>> readIndex, Func<TimeSpan> uptime)
 {
     private const int ConfirmationsMax = 1000;
@@ -22,7 +22,8 @@ internal sealed class StalenessTracker(ReplicaPosition position, Func<Cancellati
     private TimeSpan? _currentAt;
 
     /// <summary>
-    /// Returns the index for a strong read, and takes note of it. Some of many are ignored, which makes the staleness slightly higher.
+    /// Returns the index for a strong read, and records it. Under load, only some indexes are recorded, which slightly overstates the
+    /// staleness.
     /// </summary>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public async Task<LogIndex> ReadIndexAsync(CancellationToken cancellationToken)

@@ -97,7 +97,7 @@ internal sealed class TransactionReads(DatabaseSet databases, ReadBarrier barrie
                 return new ReadOutcome.Failed(lease.Readers.Busy);
             }
 
-            // Not on the caller's thread, which may have to serve other requests.
+            // Do not run on the caller's thread, which may have to serve other requests.
             return await runtime.Run(
                 () =>
                     describes

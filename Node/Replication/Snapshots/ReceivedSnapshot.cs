@@ -6,7 +6,7 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Snapshots;
 
 /// <summary>A snapshot that was received completely and checked.</summary>
-/// <param name="Folder">The folder with its file.</param>
+/// <param name="Folder">The directory with its file.</param>
 /// <param name="Index">The last entry that it includes.</param>
 /// <param name="Term">The term of that entry.</param>
 /// <param name="Database">The name of its file.</param>

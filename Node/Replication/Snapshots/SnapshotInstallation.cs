@@ -13,7 +13,7 @@ namespace DistDb.Node.Replication.Snapshots;
 /// installation.
 /// <code>
 /// snapshots/entries      its <see cref="SnapshotEntries"/>, if it has any
-/// snapshots/installing   "index term membership folder", one line; the membership in base64, or "-"
+/// snapshots/installing   "index term membership directory", one line; the membership in base64, or "-"
 /// </code>
 /// </summary>
 internal static class SnapshotInstallation
@@ -21,7 +21,7 @@ internal static class SnapshotInstallation
     /// <summary>Records the installation on disk. From here on it is completed, even after a restart.</summary>
     public static void Begin(NodeFolder folder, ReceivedSnapshot snapshot)
     {
-        // The snapshot's folder is gone before the log is written.
+        // The snapshot's directory is gone before the log is written.
         File.Delete(EntriesPath(folder));
         if (File.Exists(snapshot.EntriesPath))
         {
@@ -30,7 +30,7 @@ internal static class SnapshotInstallation
 
         DatabaseFile.SealFolder(snapshot.Folder, snapshot.Index.Value, snapshot.Positions);
 
-        // The names of the marker and of the snapshot folder must be on disk before the databases are changed.
+        // The names of the marker and of the snapshot directory must be on disk before the databases are changed.
         DurableFile.Write(
             MarkerPath(folder),
             string.Create(

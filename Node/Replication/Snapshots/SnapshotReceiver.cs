@@ -76,7 +76,9 @@ internal sealed class SnapshotReceiver(
     /// <summary>Deletes the transfers of an earlier process. An installation that it has begun must be complete.</summary>
     public void Clear() => Array.ForEach(Directory.GetDirectories(folder), FileRemoval.DeleteFolder);
 
-    /// <summary>Requests a snapshot, unless one is arriving. One of the cluster's file comes first. Called repeatedly.</summary>
+    /// <summary>
+    /// Requests a snapshot, unless one is arriving. A snapshot of the cluster's file takes precedence. Called repeatedly.
+    /// </summary>
     /// <param name="from">The node to ask.</param>
     /// <param name="request">What it should contain.</param>
     public void Want(NodeId from, SnapshotRequest request)
@@ -170,7 +172,7 @@ internal sealed class SnapshotReceiver(
             NoteParts();
             if (NowMs - _transfer?.ReceivedAtMs > SnapshotSender.KeptUnusedMs)
             {
-                // Its sender has closed it. If no other node has the file, it would look like progress for ever.
+                // Its sender has closed it. If no other node has the file, it would look like progress forever.
                 End();
             }
 
@@ -420,7 +422,8 @@ internal sealed class SnapshotReceiver(
             Dispose();
             if (offer.Database == DatabaseName.Cluster)
             {
-                // A start may complete its installation from this folder. It deletes the folders of databases.
+                // A restarted node may complete the installation from this directory. The snapshot directories of databases are deleted at
+                // startup instead.
                 FolderSync.Flush(folder);
             }
 

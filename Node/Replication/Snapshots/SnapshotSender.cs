@@ -48,7 +48,7 @@ internal sealed class SnapshotSender(
     private readonly LogThrottle _throttle = new(runtime.Time);
     private bool _isDisposed;
 
-    /// <summary>Ends the snapshots of a file, because it is bad; all snapshots for the cluster's.</summary>
+    /// <summary>Ends the snapshots of a file, because the file is bad. If it is the cluster's file, ends all snapshots.</summary>
     public void Discard(string name)
     {
         lock (_lock)
@@ -59,7 +59,7 @@ internal sealed class SnapshotSender(
 
     /// <summary>Offers a snapshot to a peer.</summary>
     /// <param name="to">The peer, which repeats its request.</param>
-    /// <param name="request">What it needs. It gets no answer if this node has no good file of that.</param>
+    /// <param name="request">What the peer needs. The peer gets no answer if this node has no good copy of that file.</param>
     public async Task OfferAsync(NodeId to, SnapshotRequest request)
     {
         var name = request.Database;
@@ -205,7 +205,7 @@ internal sealed class SnapshotSender(
 
             lock (_lock)
             {
-                // Only now, because the file may have been found bad while its lane reached the snapshot's entry.
+                // This is checked after the wait, because the file may have been found bad while its lane reached the snapshot's entry.
                 if (_isDisposed || !source.Has(name))
                 {
                     return null;
@@ -300,7 +300,7 @@ internal sealed class SnapshotSender(
         {
             if (_entriesOffset is { } offset)
             {
-                // After a failure, the enumerator has ended. The peer takes an empty chunk for the end of the snapshot.
+                // After a failure, the enumerator has ended. The peer treats an empty chunk as the end of the snapshot.
                 var bytes = _entries.MoveNext() ? _entries.Current : default;
                 _entriesOffset += bytes.Length;
                 return (offset, bytes);

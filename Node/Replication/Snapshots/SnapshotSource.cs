@@ -63,7 +63,7 @@ internal sealed class SnapshotSource(
         return (offer, readPages, SnapshotEntries.Encode(log, baseIndex, index));
     }
 
-    /// <summary>Has a file replaced if reading it has failed because it is damaged.</summary>
+    /// <summary>Requests the replacement of a file if reading it failed because it is damaged.</summary>
     public void OnFailure(Exception error)
     {
         var path = error is StorageFailedException { IsDamage: true } failed ? failed.Path : (error as DatabaseTamperedException)?.Path;

@@ -47,7 +47,7 @@ internal sealed class NodeMonitor(
     /// <inheritdoc cref="EntryClock.LeadMs"/>
     public long LogLeadMs => replica.Clock.LeadMs;
 
-    /// <summary>Reads the size of this node's files. It is no part of the <see cref="View"/>, because it asks the file system.</summary>
+    /// <summary>Reads the size of this node's files. This is not part of the <see cref="View"/>, because it asks the file system.</summary>
     public StorageView MeasureStorage() => replica.Files.Measure(replica.Log, replica.Databases);
 
     /// <summary>Sends this node's status to all peers.</summary>

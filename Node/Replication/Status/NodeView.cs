@@ -67,7 +67,7 @@ internal sealed record NodeView
     /// <summary>The state of the log archive; null if the node does not archive.</summary>
     public required ArchiveView? Archive { get; init; }
 
-    /// <summary>On the leader, the databases whose writes wait for long.</summary>
+    /// <summary>On the leader, the databases whose writes have been waiting for a long time.</summary>
     public required IReadOnlyList<BlockedWrites> BlockedWrites { get; init; }
 
     /// <summary>Counters since the node's start.</summary>

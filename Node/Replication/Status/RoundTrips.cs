@@ -4,14 +4,14 @@ using DistDb.Node.Replication.Consensus;
 namespace DistDb.Node.Replication.Status;
 
 /// <summary>
-/// Does twice a second what a strong read needs from other nodes: it asks the leader for its commit index, and waits until this node's log
-/// has that entry. Heartbeats cannot show this. They also arrive if this node's messages do not, and on a slow link, they are as old as
-/// the entries before them. Thread safe, except for <see cref="Sweep"/>.
+/// Twice a second, performs the round trip that a strong read needs: it asks the leader for its commit index, and waits until this node's
+/// log has that entry. Heartbeats cannot show that this works. They arrive even if this node's messages do not, and on a slow link, they
+/// are as old as the entries before them. Thread safe, except for <see cref="Sweep"/>.
 /// </summary>
 /// <param name="readIndex">Returns an index that a majority has confirmed, and renews this node's staleness with it.</param>
 internal sealed class RoundTrips(RaftLoop raft, Func<CancellationToken, Task<LogIndex>> readIndex, TimeProvider time)
 {
-    /// <summary>Several elections, and less than the time limit of a request.</summary>
+    /// <summary>Long enough for several elections, and shorter than the time limit of a request.</summary>
     public const long DurationMaxMs = 3000;
 
     private const long IntervalMs = 500;

@@ -5,18 +5,23 @@ using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Replication.Transactions;
 
-/// <summary>The place of a transaction that has got the write lock from an earlier one of its node, instead of from the leader.</summary>
+/// <summary>
+/// The group membership of a transaction that received the write lock from an earlier transaction on its node, instead of from the leader.
+/// </summary>
 /// <param name="Group">The group that it has joined.</param>
 /// <param name="Predecessor">The last transaction of the group that has written. Its rows are not committed yet.</param>
-/// <param name="Settled">The entry of that transaction, and so of all before it; null if it was not committed, or that is unknown.</param>
+/// <param name="Settled">
+/// The log entry that contains the predecessor, and therefore all earlier members; null if it was not committed, or if the outcome is
+/// unknown.
+/// </param>
 internal sealed record GroupMembership(CommitGroup Group, TransactionJournal Predecessor, Task<LogIndex?> Settled);
 
 /// <summary>
-/// The transactions of this node that share one write lock and one log entry (docs/adr/0061). The first has got the lock from the leader.
-/// At each commit, the lock passes to the transaction that has waited longest, which runs on top of the uncommitted rows. When the group is
-/// closed, it sends all commits in one message. It releases the lock, unless an open member takes that over. Thread safe.
+/// The transactions of this node that share one write lock and one log entry (docs/adr/0061). The first transaction gets the lock from the
+/// leader. At each commit, the lock passes to the transaction that has waited longest, which runs on top of the uncommitted rows. When the
+/// group is closed, it sends all commits in one message. It releases the lock, unless an open member takes the lock over. Thread safe.
 /// </summary>
-/// <param name="owner">Has the settings.</param>
+/// <param name="owner">Provides the settings.</param>
 /// <param name="locks">Finds the waiting transactions.</param>
 /// <param name="held">The lock.</param>
 internal sealed class CommitGroup(CommitGroups owner, NodeLocks locks, WriteLock held)
@@ -67,7 +72,7 @@ internal sealed class CommitGroup(CommitGroups owner, NodeLocks locks, WriteLock
     }
 
     /// <summary>Adds the commit of the open member, which has written, and passes the lock on if possible.</summary>
-    /// <returns>The result of the commit; null if it cannot be part of the group, because that is closed or for another reason.</returns>
+    /// <returns>The result of the commit; null if it cannot be part of the group, for example because the group is closed.</returns>
     public Task<WriteResult>? TryAdd(TransactionJournal member, GroupedCommit commit)
     {
         lock (_lock)
@@ -86,7 +91,7 @@ internal sealed class CommitGroup(CommitGroups owner, NodeLocks locks, WriteLock
         }
     }
 
-    /// <summary>A member has ended. If it has had the lock, the next one gets it, or the group releases it.</summary>
+    /// <summary>Notes that a member has ended. If it held the lock, the next transaction gets the lock, or the group releases it.</summary>
     public void Leave(Guid member)
     {
         bool mayRelease;
@@ -106,7 +111,7 @@ internal sealed class CommitGroup(CommitGroups owner, NodeLocks locks, WriteLock
     }
 
     /// <summary>Closes the group, so that it sends its commits at once. Its open member keeps the lock.</summary>
-    /// <returns>The result of the first commit. Those of the others that succeed are in the same entry.</returns>
+    /// <returns>The result of the first commit. All other commits that succeed are in the same entry.</returns>
     public Task<WriteResult> FlushAsync()
     {
         lock (_lock)
@@ -118,7 +123,7 @@ internal sealed class CommitGroup(CommitGroups owner, NodeLocks locks, WriteLock
     }
 
     /// <summary>
-    /// Waits until the group is closed, and then sends all its commits. The others depend on this, so it cannot be cancelled.
+    /// Waits until the group is closed, and then sends all its commits. The other members depend on this call, so it cannot be cancelled.
     /// </summary>
     /// <returns>The result of the first one.</returns>
     public async Task<WriteResult> CommitAsync(WriteService writes)

@@ -20,7 +20,7 @@ internal sealed class CommitGroups(
 {
     /// <summary>
     /// How long a database forms no groups after a commit in one has failed. The cause may last, as with a full disk, and each further
-    /// group would give most of its members an error that does not name it.
+    /// group would give most of its members an error that does not mention the cause.
     /// </summary>
     private static readonly TimeSpan _pause = TimeSpan.FromSeconds(10);
 
@@ -48,8 +48,8 @@ internal sealed class CommitGroups(
     }
 
     /// <summary>
-    /// Whether others may depend on a commit with this time limit. With a short one, it could time out during a failover that the other
-    /// clients would not have noticed.
+    /// Whether other transactions may depend on a commit with this time limit. With a short limit, the commit could time out during a
+    /// failover that the other clients would otherwise not have noticed.
     /// </summary>
     public bool MayPrecede(TimeSpan limit) => limit >= timeouts.Default;
 
@@ -64,12 +64,12 @@ internal sealed class CommitGroups(
     public void Remove(CommitGroup group) => ImmutableInterlocked.Update(ref _unsettled, all => all.Remove(group));
 
     /// <summary>Makes a database's groups send their commits at once.</summary>
-    /// <returns>Completes when those have a result; null if there is no group.</returns>
+    /// <returns>A task that completes when those commits have a result; null if there is no group.</returns>
     public Task? Flush(string database) =>
         Volatile.Read(ref _unsettled) is { IsEmpty: false } all && all.FindAll(group => group.Database == database) is [_, ..] groups
             ? Task.WhenAll(groups.Select(group => group.FlushAsync()))
             : null;
 
-    /// <summary>A commit has failed on which other members depended.</summary>
+    /// <summary>Stops forming groups in a database for a while, because a commit on which other members depended has failed.</summary>
     public void Pause(string database) => _paused.Add(database, _pause);
 }

@@ -4,9 +4,9 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Replication.Transactions;
 
 /// <summary>
-/// Avoids repeated conflicts: a statement whose result has changed before waits for this node's transactions that have executed the same
-/// one. This is only a hint; correctness does not depend on it. A transaction joins at most one queue, so there are no deadlocks. Not
-/// thread safe.
+/// Avoids repeated conflicts. If a statement has caused a conflict before, it waits for the other transactions on this node that have
+/// executed the same statement. This is only a hint; correctness does not depend on it. A transaction joins at most one queue, so there are
+/// no deadlocks. Not thread safe.
 /// </summary>
 internal sealed class ConflictQueues(TimeProvider time)
 {
@@ -16,13 +16,13 @@ internal sealed class ConflictQueues(TimeProvider time)
     private const int ContendedMax = 10_000;
 
     /// <summary>
-    /// A statement is contended for a period after a conflict. Waiting hides whether it still is, so the period ends in any case. It
-    /// doubles if the next conflict follows soon.
+    /// A statement counts as contended for a period after a conflict. Queueing hides whether the contention continues, so the period always
+    /// expires. It doubles if the next conflict follows soon afterwards.
     /// </summary>
     private static readonly TimeSpan _periodMin = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan _periodMax = TimeSpan.FromSeconds(32);
 
-    // The keys are hashes. A collision only makes a transaction wait without need.
+    // The keys are hashes. A collision only makes a transaction wait unnecessarily.
     private readonly Dictionary<int, (Deadline End, TimeSpan Period)> _contended = [];
     private readonly Dictionary<int, List<LaneTransaction>> _queues = [];
 

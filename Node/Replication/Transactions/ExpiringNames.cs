@@ -10,7 +10,7 @@ internal sealed class ExpiringNames(TimeProvider time)
 {
     private readonly ConcurrentDictionary<string, long> _endsMs = [];
 
-    /// <summary>Adds a name. If it is already there for longer, that does not change.</summary>
+    /// <summary>Adds a name. If the name is already present with a later expiry, that expiry is kept.</summary>
     public void Add(string name, TimeSpan duration)
     {
         var endMs = time.GetTickMs() + (long)duration.TotalMilliseconds;

@@ -10,7 +10,10 @@ using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Transactions;
 
-/// <summary>A write lock at the leader, which waits until it has a <see cref="Grant"/>. The <see cref="LockTable"/> guards it.</summary>
+/// <summary>
+/// A write lock as the leader tracks it. The request is waiting until it has a <see cref="Grant"/>. The <see cref="LockTable"/> guards this
+/// object.
+/// </summary>
 /// <param name="origin">The node that has asked for it.</param>
 /// <param name="request">That node's first request.</param>
 /// <param name="deadline">The end of the wait.</param>
@@ -26,16 +29,18 @@ internal sealed class TableLock(NodeId origin, LockRequest request, Deadline dea
 
     public Deadline Deadline => deadline;
 
-    /// <summary>Whether it continues an earlier lock, and so comes before the writes that have waited for that one.</summary>
+    /// <summary>
+    /// Whether this lock resumes an earlier one, and therefore goes ahead of the writes that were waiting for the earlier lock.
+    /// </summary>
     public bool IsResumed { get; set; }
 
-    /// <summary>The id of its transaction in the list of activities. A group passes its lock from one to the next.</summary>
+    /// <summary>The id of its transaction in the list of activities. A group passes its lock from one transaction to the next.</summary>
     public string ActivityId { get; set; } = Monitoring.ActivityId.OfTransaction(origin.Value, request.Holder);
 
     /// <summary>Null while it waits.</summary>
     public LockGrant? Grant { get; set; }
 
-    /// <summary>The timestamp of the grant or of the last question.</summary>
+    /// <summary>The timestamp of the grant, or of the last time that the leader asked the holder whether it still needs the lock.</summary>
     public long RepliedAt { get; set; }
 
     /// <summary>The timestamp of the first question that its node has not answered, or null.</summary>
@@ -43,9 +48,9 @@ internal sealed class TableLock(NodeId origin, LockRequest request, Deadline dea
 }
 
 /// <summary>
-/// The write locks of all nodes, at the leader (docs/adr/0061). They wait in the <see cref="WriteQueue"/>. The table knows nothing of
-/// statements, and remembers no lock that has ended: it keeps asking the nodes instead, which mends every lost or late message. Thread
-/// safe.
+/// The leader's table of the write locks of all nodes (docs/adr/0061). Lock requests wait in the <see cref="WriteQueue"/>. The table knows
+/// nothing about statements, and does not remember locks that have ended. Instead, it keeps polling the nodes, which makes up for any lost
+/// or late message. Thread safe.
 /// </summary>
 /// <param name="isConnected">Returns whether a node, which may be this one, is connected.</param>
 /// <param name="send">Sends a reply to a node, which may be this one.</param>
@@ -62,14 +67,14 @@ internal sealed class LockTable(
     Action<NodeId, LockReply> send
 )
 {
-    /// <summary>The pauses between the questions to a holder while others wait, and while none do.</summary>
+    /// <summary>The intervals at which a lock holder is polled while others are waiting, and while nobody is.</summary>
     private static readonly TimeSpan _awaitedPause = TimeSpan.FromMilliseconds(40);
 
     private static readonly TimeSpan _idlePause = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// A process that dies closes its connections. Its lock is kept this long, so that its clients can take it to another node. The next
-    /// member of a group has as long after the previous one.
+    /// A process that dies closes its connections. Its lock is kept this long, so that its clients can take it to another node. Each
+    /// further member of a group gets the same time after the previous member.
     /// </summary>
     private static readonly TimeSpan _resumptionMax = TimeSpan.FromMilliseconds(250);
 
@@ -82,7 +87,7 @@ internal sealed class LockTable(
     // The databases that only claims may lock.
     private readonly Dictionary<string, Reservation> _reservations = [];
 
-    // What the current event does once it has released the lock, because that wakes other threads.
+    // The actions that the current event runs after it has released the lock, because they wake other threads.
     private List<Action>? _afterwards;
     private Term? _term;
     private long _ledSince;
@@ -201,7 +206,7 @@ internal sealed class LockTable(
         }
     }
 
-    /// <summary>Asks the holders, and ends the locks that have reached a deadline. Called every few dozen milliseconds.</summary>
+    /// <summary>Polls the lock holders, and ends the locks that have reached a deadline. Called every few dozen milliseconds.</summary>
     public void Sweep() =>
         Change(() =>
         {
@@ -274,8 +279,8 @@ internal sealed class LockTable(
     }
 
     /// <summary>
-    /// A node has released a lock, so the claims to it must wait in line. Otherwise a client could undo its time limit or an operator's
-    /// cancellation with a claim that it has made in advance.
+    /// Makes the claims to a lock wait in line, because its node has released the lock. Otherwise a client could evade its time limit, or
+    /// an operator's cancellation, with a claim that it made in advance.
     /// </summary>
     private void VoidClaimsTo(TableLock released)
     {
@@ -290,7 +295,9 @@ internal sealed class LockTable(
         }
     }
 
-    /// <summary>Queues the claim whose place has come, or ends the reservation if none has come in time. Needs the lane.</summary>
+    /// <summary>
+    /// Queues the claim whose turn has come, or ends the reservation if no such claim arrived in time. The caller must hold the lane.
+    /// </summary>
     private void AdmitClaim(string database)
     {
         var reservation = _reservations[database];
@@ -316,7 +323,7 @@ internal sealed class LockTable(
     }
 
     /// <summary>
-    /// A node that responds keeps its lock. Otherwise a member that has left a group could end the others with its ticket.
+    /// A node that responds keeps its lock. Otherwise a member that has left a group could use its ticket to end the other members.
     /// </summary>
     private bool MayReplace(TableLock claim, TableLock holder) =>
         claim.Target.Claim!.Lock == holder.Id
@@ -341,7 +348,8 @@ internal sealed class LockTable(
             : _resumptionMax;
         if (held.AskedAt is { } askedAt && time.GetElapsedTime(askedAt) >= silenceMax)
         {
-            // Each of its waiting requests would block the others as long again. The node repeats them when it returns.
+            // Each of the node's waiting requests would block other writers for just as long again. The node resends them when it comes
+            // back.
             End(held, LostInSilence(held.Origin));
             EndAll(one => one.Origin == held.Origin && one.Grant is null, reason: null);
         }
@@ -379,7 +387,7 @@ internal sealed class LockTable(
         Signal(ended.Database);
     }
 
-    /// <summary>Runs an event under the lock, and then what it has left for afterwards.</summary>
+    /// <summary>Runs an event under the lock, and then runs the actions that the event has deferred.</summary>
     private void Change(Action change)
     {
         List<Action>? afterwards;
@@ -401,7 +409,7 @@ internal sealed class LockTable(
         (_afterwards ??= []).Add(() => scheduler.TransactionChanged(database, hasWork));
     }
 
-    /// <summary>The clients of a failed node are taking its transactions in one database to other nodes.</summary>
+    /// <summary>Reserves a database while the clients of a failed node move their transactions to other nodes.</summary>
     private sealed class Reservation
     {
         /// <summary>When other writers may continue, unless another claim is granted first.</summary>
@@ -410,7 +418,7 @@ internal sealed class LockTable(
         /// <summary>The locks that may be claimed.</summary>
         public HashSet<Guid> Locks { get; } = [];
 
-        /// <summary>The claims whose place has not come yet. They are in no queue.</summary>
+        /// <summary>The claims whose turn has not come yet. They are not in any queue.</summary>
         public List<TableLock> Claims { get; } = [];
     }
 }

@@ -6,14 +6,14 @@ using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Transactions;
 
-/// <summary>How the wait for a write lock has ended. Without a failure and a membership, the leader has granted it.</summary>
+/// <summary>How the wait for a write lock has ended. If both members are null, the leader has granted the lock.</summary>
 /// <param name="Failure">Why there is no lock, or null.</param>
 /// <param name="Membership">The group that has passed its own lock on instead, or null.</param>
 internal readonly record struct LockAnswer(Failure? Failure = null, GroupMembership? Membership = null);
 
 /// <summary>
-/// A write lock that this node has or waits for. It belongs to the node, because a group passes it from one transaction to the next. Only
-/// <see cref="NodeLocks"/> changes it.
+/// A write lock that this node holds or is waiting for. It belongs to the node, because a group passes it from one transaction to the next.
+/// Only <see cref="NodeLocks"/> changes it.
 /// </summary>
 /// <param name="deadline">The end of the wait for it.</param>
 internal sealed class WriteLock(Guid id, LockTarget target, Deadline deadline, TaskCompletionSource<LockAnswer> answer)
@@ -26,7 +26,7 @@ internal sealed class WriteLock(Guid id, LockTarget target, Deadline deadline, T
 
     public TaskCompletionSource<LockAnswer> Answer => answer;
 
-    /// <summary>The transaction that has it or waits for it.</summary>
+    /// <summary>The transaction that holds the lock or is waiting for it.</summary>
     public required Guid Holder { get; set; }
 
     /// <summary>Orders the requests that may get their lock from a group instead; null for any other.</summary>
@@ -53,7 +53,7 @@ internal sealed class WriteLock(Guid id, LockTarget target, Deadline deadline, T
     /// <summary>Whether the leader has taken it away.</summary>
     public bool IsLost { get; set; }
 
-    /// <summary>Whether other clients were waiting for it at the leader's last question.</summary>
+    /// <summary>Whether other clients were waiting for it when the leader last polled this node.</summary>
     public bool IsAwaited { get; set; }
 }
 
@@ -75,10 +75,13 @@ internal sealed class NodeLocks(
     Action<NodeId, LockRequest> send
 )
 {
-    /// <summary>The leader enforces the time limit, because it knows who is in the way. This much later, no reply will come.</summary>
+    /// <summary>
+    /// The leader enforces the time limit, because it knows which transaction is blocking the request. If no reply has arrived this long
+    /// after the limit, none will.
+    /// </summary>
     private static readonly TimeSpan _grace = TimeSpan.FromSeconds(1);
 
-    /// <summary>The leader asks about each lock once a second. After this long without a question, some have not arrived.</summary>
+    /// <summary>The leader polls each lock once a second. If no poll has arrived for this long, some have been missed.</summary>
     private static readonly TimeSpan _unaskedMax = TimeSpan.FromMilliseconds(1200);
 
     private readonly Lock _lock = new();
@@ -132,7 +135,7 @@ internal sealed class NodeLocks(
     }
 
     /// <summary>Gives a lock up, or ends the wait for it. Does nothing the second time.</summary>
-    /// <param name="isCommitted">Whether its commit has returned it, so that the leader needs no message.</param>
+    /// <param name="isCommitted">Whether the lock was returned with its commit, so that the leader needs no separate message.</param>
     public void Release(WriteLock ended, bool isCommitted = false) => End(ended, TransactionRunner.Interrupted, isCommitted);
 
     /// <summary>Withdraws the oldest request for a database that may join a group. The caller must answer it.</summary>
@@ -160,9 +163,9 @@ internal sealed class NodeLocks(
     public void Withdraw(WriteLock passed) => Send(() => Message(passed, LockAction.Release));
 
     /// <summary>
-    /// The holder of a lock has executed a statement. A slow sync can block the thread that receives the leader's questions, so the node
-    /// then answers unasked, even if its disk hangs: this holder has just shown that it is not stuck. If that lasts, it assumes that others
-    /// wait, or no time limit would end the transaction.
+    /// Notes that a lock holder has executed a statement. A slow sync can block the thread that receives the leader's polls, so the node
+    /// then reports without being asked. It does so even if its disk hangs, because this holder has just shown that it is not stuck. If the
+    /// polls stay missing, the node assumes that others are waiting, because otherwise no time limit would end the transaction.
     /// </summary>
     public void NoteActive(WriteLock held)
     {
@@ -219,8 +222,9 @@ internal sealed class NodeLocks(
     }
 
     /// <summary>
-    /// Sends all requests to a new leader at once. That does not wait for the clients, because the leader soon executes the writes that
-    /// have waited for their locks. It includes the locks whose commits have no result, which would otherwise lose their places.
+    /// Sends all lock requests to a new leader at once. This does not wait for the clients, because the leader will soon execute the writes
+    /// that were waiting for these locks. Locks whose commits have no result yet are included, because they would otherwise lose their
+    /// places.
     /// </summary>
     public void LeadershipChanged(Leadership leadership) =>
         Send(() =>
@@ -252,7 +256,7 @@ internal sealed class NodeLocks(
         ended.ForEach(one => End(one, NoLeader(), isCommitted: false));
     }
 
-    /// <param name="reason">The answer if it still waits.</param>
+    /// <param name="reason">The answer to the request if it is still waiting.</param>
     private void End(WriteLock ended, Failure reason, bool isCommitted)
     {
         var wasKnown = false;

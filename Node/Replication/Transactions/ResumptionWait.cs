@@ -8,7 +8,9 @@ namespace DistDb.Node.Replication.Transactions;
 /// Keeps a new leader from executing writes until the other nodes have asked it for their write locks (docs/adr/0061). Otherwise a writer
 /// that has waited for the write lock could overtake its holder, whose node is only a little slower. Thread safe.
 /// </summary>
-/// <param name="findPeers">Returns the peers that would report. One that was silent before the election would only add its delay.</param>
+/// <param name="findPeers">
+/// Returns the peers that would report. Waiting for a peer that was already silent before the election would only add a delay.
+/// </param>
 /// <param name="time">The clock.</param>
 internal sealed class ResumptionWait(Func<IEnumerable<NodeId>> findPeers, TimeProvider time)
 {
@@ -54,7 +56,9 @@ internal sealed class ResumptionWait(Func<IEnumerable<NodeId>> findPeers, TimePr
         }
     }
 
-    /// <summary>Counts a request that the leader has queued. A node announces their number, because messages can be lost.</summary>
+    /// <summary>
+    /// Counts a request that the leader has queued. Each node announces how many requests it sends, because messages can be lost.
+    /// </summary>
     public void Received(NodeId node, LockRequest request)
     {
         if (!request.IsResumption && request.Action != LockAction.Announce)
@@ -112,7 +116,7 @@ internal sealed class ResumptionWait(Func<IEnumerable<NodeId>> findPeers, TimePr
         /// <summary>The number of locks that it resumes; null until it has said so.</summary>
         public int? AnnouncedCount { get; set; }
 
-        /// <summary>The ids of those that have arrived. A request may be repeated.</summary>
+        /// <summary>The ids of the locks whose requests have arrived. A request may be repeated.</summary>
         public HashSet<Guid> Arrived { get; } = [];
     }
 }

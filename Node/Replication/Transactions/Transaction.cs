@@ -15,7 +15,7 @@ using static DistDb.Node.Replication.Transactions.TransactionStage;
 
 namespace DistDb.Node.Replication.Transactions;
 
-/// <summary>How far a <see cref="Transaction"/> has come. The last three stages are final.</summary>
+/// <summary>The stage of a <see cref="Transaction"/>. The last three stages are final.</summary>
 internal abstract record TransactionStage
 {
     /// <summary>It accepts statements.</summary>
@@ -24,20 +24,22 @@ internal abstract record TransactionStage
     /// <summary>Its commit may succeed, so only the result of that commit changes the stage.</summary>
     public sealed record Committing : TransactionStage;
 
-    /// <param name="Index">The entry with its writes; without writes, one that includes all that it has read.</param>
+    /// <param name="Index">
+    /// The entry that contains its writes. For a transaction without writes, an entry that includes everything that it has read.
+    /// </param>
     public sealed record Committed(LogIndex Index) : TransactionStage;
 
     /// <param name="Reason">Null if its client has rolled it back.</param>
     public sealed record RolledBack(Failure? Reason) : TransactionStage;
 
-    /// <summary>Its commit has no result. It may have taken effect, or still do so.</summary>
+    /// <summary>The outcome of its commit is unknown. The commit may have taken effect, or may still do so.</summary>
     public sealed record Unknown(Failure Reason) : TransactionStage;
 }
 
 /// <summary>
 /// An interactive transaction, on the node where its client began it (docs/adr/0061). It reads from a snapshot or runs in its database's
-/// lane, and takes the write lock at its <see cref="LockTime"/>. Its <see cref="TransactionStage"/> says how far it has come, and only
-/// <see cref="Move"/> changes that.
+/// lane, and takes the write lock at its <see cref="LockTime"/>. Its <see cref="TransactionStage"/> records its progress, and only
+/// <see cref="Move"/> changes the stage.
 /// <para>Not thread safe, except for <see cref="Stage"/>, <see cref="TryRollBack"/>, <see cref="Dispose"/>, <see cref="Describe"/>,
 /// <see cref="EndIfRefused"/>, <see cref="WaitForGroupAsync"/> and <see cref="FindTimeout"/>.</para>
 /// </summary>
@@ -66,10 +68,12 @@ internal sealed class Transaction(
     /// <summary>The memory for a savepoint in addition to its name.</summary>
     private const int SavepointBytes = 32;
 
-    /// <summary>How long this node may need for the entries before a grant. All writers of the database wait meanwhile.</summary>
+    /// <summary>
+    /// How long this node may take to apply the entries that precede a lock grant. All writers of the database wait during that time.
+    /// </summary>
     private static readonly TimeSpan _catchUpMax = TimeSpan.FromMilliseconds(250);
 
-    // Guards changes of the stage and the resources, and the memory with what it counts.
+    // Guards changes to the stage and the resources, as well as the memory reservation and the data that it accounts for.
     private readonly Lock _lock = new();
     private volatile TransactionStage _stage = new Open();
     private volatile Resources _held = new();
@@ -78,16 +82,17 @@ internal sealed class Transaction(
     private readonly MemoryReservation _memory = owner.Limits.Memory.Open(options.Token?.Share);
     private long _journalBytes;
 
-    // Only those of a read-only transaction. The others have theirs in the journal.
+    // The savepoints of a read-only transaction. Other transactions keep their savepoints in the journal.
     private SavepointStack _savepoints = new();
 
     private LaneTransaction _work = new(options, NewJournal(id, options, owner.Runtime)) { AsOf = options.Resumes?.AsOf ?? options.AsOf };
     private Place _place;
 
-    // Why it cannot write, because its snapshot has answered more reads than the journal can keep; or null.
+    // Why the transaction cannot write, or null. It is set if the snapshot has answered more reads than the journal can keep.
     private Failure? _writeRefusal;
 
-    // The result of the commit on whose rows it has run, until it has left that group; otherwise null.
+    // The result of the group commit whose uncommitted rows this transaction has seen. Null if there is none, or once the transaction has
+    // left that group.
     private Task<LogIndex?>? _predecessorSettled;
 
     // Whether all its statements only use rows and savepoints. Changes of the schema are often slow, and stay out of groups.
@@ -130,7 +135,7 @@ internal sealed class Transaction(
     /// </summary>
     public NodeId? Via { get; set; }
 
-    /// <summary>How long other clients wait for it.</summary>
+    /// <summary>How long other clients may have to wait for the transaction.</summary>
     public TimeSpan Duration => options.Duration ?? owner.Limits.Timeout;
 
     /// <inheritdoc cref="TransactionStage"/>
@@ -143,14 +148,14 @@ internal sealed class Transaction(
     public bool IsOver => _stage is not (Open or Committing);
 
     /// <summary>
-    /// Whether it has got the write lock ahead of earlier commits. Its results may show rows that are never committed, so even its rollback
-    /// can fail.
+    /// Whether the transaction received the write lock before earlier commits were complete. Its results may show rows that are never
+    /// committed, so even its rollback can fail.
     /// </summary>
     public bool IsTentative => _predecessorSettled is not null;
 
     /// <summary>
     /// With <see cref="TransactionOptions.WantsTickets"/>, a digest of all results so far. Null after an error that does not depend on the
-    /// data, because no other node could repeat what that has left behind.
+    /// data, because no other node could reproduce the state that such an error leaves behind.
     /// </summary>
     public UInt128? Digest { get; private set; } = options.WantsTickets ? UInt128.Zero : null;
 
@@ -166,7 +171,9 @@ internal sealed class Transaction(
     /// <summary>The memory that it keeps on this node, in bytes.</summary>
     internal long MemoryBytes => _memory.Bytes;
 
-    /// <summary>Whether its commit has gone to a group. It cannot continue after that, because its journal lacks the reads.</summary>
+    /// <summary>
+    /// Whether its commit was handed to a group. The transaction cannot continue after that, because its journal lacks the reads.
+    /// </summary>
     private bool HasPassedLockOn => Journal.IsPinned && _held is { Lock: null } or { Membership: not null };
 
     private TransactionJournal Journal => _work.Journal;
@@ -174,11 +181,13 @@ internal sealed class Transaction(
     private ReadConsistency Consistency => new(options.IsStrong, options.MinIndex) { MayUseLease = options.MayUseLease };
 
     /// <summary>
-    /// Begins the transaction: waits for the write lock or takes a snapshot. A deferred transaction takes it at its first statement.
+    /// Begins the transaction: waits for the write lock or takes a snapshot. A deferred transaction takes its snapshot at its first
+    /// statement.
     /// </summary>
     /// <param name="limit">Maximum time to wait.</param>
-    /// <param name="isStatementNext">Whether a statement follows at once. Then it waits for the write lock, which saves a round
-    /// trip.</param>
+    /// <param name="isStatementNext">
+    /// Whether a statement follows at once. If so, that statement waits for the write lock, which saves a round trip.
+    /// </param>
     /// <returns>Null, or why the transaction could not begin and has ended.</returns>
     public async Task<Failure?> BeginAsync(TimeSpan limit, bool isStatementNext, CancellationToken cancellationToken)
     {
@@ -272,7 +281,7 @@ internal sealed class Transaction(
         return outcome;
     }
 
-    /// <summary>Restarts the time after which it is rolled back as idle. Not during a statement.</summary>
+    /// <summary>Restarts the idle timeout. Must not be called during a statement.</summary>
     public void KeepAlive() => Enter(isRunning: false, _progress.Sql);
 
     /// <summary>The ticket with which another node can resume it after its last statement; null if that is not possible.</summary>
@@ -337,8 +346,8 @@ internal sealed class Transaction(
     }
 
     /// <summary>
-    /// Rolls it back if its token has ended, or if it can no longer write. It would otherwise keep its lock or its lane, and so delay the
-    /// drop or the move of its database.
+    /// Rolls the transaction back if its token is no longer valid, or if it can no longer write. It would otherwise keep its lock or its
+    /// lane, and delay the drop or move of its database.
     /// </summary>
     internal void EndIfRefused()
     {
@@ -352,7 +361,7 @@ internal sealed class Transaction(
         }
     }
 
-    /// <summary>The error for a transaction whose token or database has ended.</summary>
+    /// <summary>The error for a transaction whose token is no longer valid, or whose database is gone.</summary>
     private static Failure Refused(Failure refusal) => refusal with { Detail = $"{refusal.Detail} The transaction was rolled back." };
 
     private static TransactionJournal NewJournal(Guid id, TransactionOptions options, NodeRuntime runtime) =>
@@ -368,7 +377,8 @@ internal sealed class Transaction(
         ?? (_work.AsOf is not null && authority.CreationOf(options.Database) is null ? TransactionRunner.Replaced(options.Database) : null);
 
     /// <summary>
-    /// Rolls the transaction back if its client disconnects during some work. It would otherwise count as running, and no limit ends that.
+    /// Rolls the transaction back if its client disconnects during some work. It would otherwise count as running, and no time limit
+    /// applies in that state.
     /// </summary>
     private async Task<T> EndIfThrownAsync<T>(Task<T> work)
     {
@@ -383,17 +393,20 @@ internal sealed class Transaction(
         }
     }
 
-    /// <summary>Ties the transaction to the database that has its name now.</summary>
+    /// <summary>Binds the transaction to the database that currently has the requested name.</summary>
     private void Bind() => _work.AsOf ??= authority.CreationOf(options.Database);
 
-    /// <summary>Ends the transaction if its token or its database has ended. Returns the reason, or null.</summary>
+    /// <summary>Ends the transaction if its token is no longer valid or its database is gone. Returns the reason, or null.</summary>
     private Failure? Authorize()
     {
         _database ??= authority.IdOf(options.Database);
         return authority.Check(options.Caller, options.Database, _work.AsOf) is { } refusal ? Lose(Refused(refusal)) : null;
     }
 
-    /// <summary>Whether the current time counts towards its age. Those in the lane count afterwards, without their waits.</summary>
+    /// <summary>
+    /// Whether the time that is passing now counts towards the transaction's age. Statements in the lane are counted after they finish,
+    /// without their waiting time.
+    /// </summary>
     private bool IsCounting(Progress progress) => !progress.IsRunning || (IsReading && !options.MayTakeLong);
 
     private TimeSpan AgeAt(Progress progress, long now) =>
@@ -595,7 +608,7 @@ internal sealed class Transaction(
 
     /// <summary>
     /// Rolls the transaction back for its client. If it has run in a group, waits until the rows that it has seen are committed. A repeated
-    /// call has the same result, unless the first one has reached its time limit.
+    /// call has the same result, unless the first call reached its time limit.
     /// </summary>
     /// <param name="limit">Maximum time to wait.</param>
     /// <param name="cancellationToken">Cancels the wait, not the rollback.</param>
@@ -618,7 +631,7 @@ internal sealed class Transaction(
     /// <summary>Rolls the transaction back during a request. Returns the error for the client, which is the first reason.</summary>
     private Failure Lose(Failure reason) => TryRollBack(reason) ? reason : Loss ?? reason;
 
-    /// <summary>Changes the stage, and releases all that the transaction has kept if the new one is final.</summary>
+    /// <summary>Changes the stage. If the new stage is final, releases all of the transaction's resources.</summary>
     /// <returns>False if the transaction is no longer open, because another thread or an earlier request came first.</returns>
     private bool Move(TransactionStage from, TransactionStage to)
     {
@@ -643,7 +656,8 @@ internal sealed class Transaction(
             _memory.Dispose();
         }
 
-        // The entry of a commit undoes its statements, and the next member of a group those of its predecessor.
+        // After a commit, the log entry undoes the tentative statements. In a group, the next member undoes the statements of its
+        // predecessor.
         var isInLog = to is Committed && work.Journal.HasWritten;
         runner.End(work, undoes: _place == Place.Lane && !isInLog && held.Membership is not { Group.IsClosed: false });
         Release(held, isInLog);
@@ -662,7 +676,9 @@ internal sealed class Transaction(
     /// </summary>
     private void ForgetJournal() => _work = new(options, new(Journal.Context)) { AsOf = _work.AsOf };
 
-    /// <summary>Changes its resources. False if another thread has ended it, and has released those that it had.</summary>
+    /// <summary>
+    /// Changes the transaction's resources. Returns false if another thread has ended the transaction and already released them.
+    /// </summary>
     private bool TryHold(Func<Resources, Resources> change)
     {
         lock (_lock)
@@ -772,8 +788,8 @@ internal sealed class Transaction(
     }
 
     /// <summary>
-    /// The result of a member that has nothing to commit. The leader commits a group only in its order, and on the content of its grant. So
-    /// if the commit before this member has succeeded, the content that it has seen has existed.
+    /// Returns the result for a group member that has nothing to commit. The leader commits a group only in order, and only on the content
+    /// for which it granted the lock. If the commit before this member succeeded, the content that the member saw therefore really existed.
     /// </summary>
     private async Task<WriteResult> AwaitPredecessorsAsync(Task<LogIndex?> settled, TimeSpan limit, CancellationToken cancellationToken)
     {
@@ -886,7 +902,7 @@ internal sealed class Transaction(
             return Lose(lost);
         }
 
-        // A time from a ticket belongs to the ticket's position, and must move on if the database was written since.
+        // A time from a ticket belongs to the ticket's position, and must advance if the database was written since.
         Journal.Position = Journal.Context.TimeMs != 0 ? Journal.Position : snapshot!.Index;
         if (IsOver || Authorize() is not null)
         {
@@ -897,7 +913,9 @@ internal sealed class Transaction(
         return null;
     }
 
-    /// <summary>Executes a request in the lane, after all that it needs first: the write lock, or a node that has caught up.</summary>
+    /// <summary>
+    /// Executes a request in the lane. First acquires the write lock, or waits for this node to catch up, if the request needs that.
+    /// </summary>
     private async Task<StepOutcome> ExecuteInLaneAsync(LaneRequest request, CancellationToken cancellationToken)
     {
         if (options.Role < TokenRole.Write)
@@ -930,7 +948,7 @@ internal sealed class Transaction(
         (_place, request) = (Place.Lane, request with { Via = Via });
         if (_held.Membership is { Group: var group })
         {
-            // An error may follow from rows that are never committed. A client would not expect that of a constraint.
+            // An error may be caused by rows that are never committed. A client would not expect that from a constraint violation.
             var stepCount = Journal.Steps.Count;
             if (_isAboutRows && !group.IsClosed && await RunInLaneAsync(request, cancellationToken) is { Failure: null } inGroup)
             {
@@ -954,7 +972,8 @@ internal sealed class Transaction(
         var outcome = await RunInLaneAsync(request, cancellationToken);
         return outcome.IsOver ? Over(runner.NoteConflict(_work, outcome.Failure!)) : Keep(outcome);
 
-        // The statement cannot be undone alone. And transactions that kept their memory could all wait for each other's.
+        // The statement cannot be undone on its own. Besides, transactions that kept their memory could all end up waiting for each other's
+        // memory.
         StepOutcome Keep(StepOutcome done) =>
             !TryKeepJournal(Journal.Bytes) ? Over(MemoryBudget.ExhaustedInTransaction)
             : IsOver ? Over(Ended)
@@ -1012,13 +1031,14 @@ internal sealed class Transaction(
             return TokenRoles.Refusal("Writing", TokenRole.Write, options.Role);
         }
 
-        // A client that has seen nothing yet can use another node, and needs time for that.
+        // A client that has seen nothing yet can switch to another node, so leave it time to do that.
         var (claim, isNew) = (options.Resumes?.Claim, Journal.Steps.Count == 0);
         var behindUntil = isNew ? owner.Time.DeadlineAfter(deadline.Remaining / 2) : deadline;
         while (true)
         {
-            // Reads from a snapshot would be compared with uncommitted rows. The node itself takes the lock only to wait for all earlier
-            // commits, as before the write freeze of a move. As a member, it would freeze the database ahead of them, and they would fail.
+            // A transaction that has read from a snapshot must not join a group, because its reads would be compared with uncommitted rows.
+            // The node itself takes the lock only to wait for all earlier commits, as before the write freeze of a move. As a group member,
+            // the node would freeze the database ahead of those commits, and they would fail.
             var mayJoinGroup = isNew && _isAboutRows && options is { Client: not null, Resumes: null };
             var wanted = locks.Request(id, new(options.Database, options.Caller, _work.AsOf, claim), deadline, mayJoinGroup);
             var (refusal, membership) = await AwaitAnswerAsync(wanted, cancellationToken);
@@ -1052,7 +1072,7 @@ internal sealed class Transaction(
             locks.Release(wanted);
         }
 
-        // The answer is always awaited, because a group whose lock is not taken would wait for this transaction.
+        // The answer is always awaited, because a group that passes its lock to this transaction would otherwise keep waiting for it.
         LockAnswer answer;
         using (cancellationToken.Register(Dispose))
         {
@@ -1096,7 +1116,7 @@ internal sealed class Transaction(
     }
 
     /// <param name="granted">The entry of the grant.</param>
-    /// <param name="timeMs">The time of the grant; null to keep that of a ticket.</param>
+    /// <param name="timeMs">The time of the grant; null to keep the time from a ticket.</param>
     private Failure? Pin(long granted, long? timeMs)
     {
         // A restore must be noticed before the position moves past it.
@@ -1183,18 +1203,21 @@ internal sealed class Transaction(
 
     private sealed record OpenSnapshot(ReadSnapshot Snapshot, DatabaseLease Lease);
 
-    /// <summary>What it must give back when it ends.</summary>
+    /// <summary>The resources that the transaction must release when it ends.</summary>
     private sealed record Resources
     {
         public OpenSnapshot? Snapshot { get; init; }
 
-        /// <summary>The write lock that it has or waits for, or null.</summary>
+        /// <summary>The write lock that it holds or is waiting for, or null.</summary>
         public WriteLock? Lock { get; init; }
 
         /// <summary>The group that owns that lock, or null.</summary>
         public GroupMembership? Membership { get; init; }
     }
 
-    /// <summary>Its current or last statement, whether that runs, since when, and its age at that time.</summary>
+    /// <summary>
+    /// The transaction's current or last statement, whether the statement is running, when that state began, and the transaction's age at
+    /// that time.
+    /// </summary>
     private sealed record Progress(string Sql, bool IsRunning, long Since, TimeSpan Age);
 }

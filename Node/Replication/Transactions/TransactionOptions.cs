@@ -14,7 +14,7 @@ internal enum LockTime
     /// <summary>Before its first write, as in SQLite, so that only the reads before that can conflict.</summary>
     AtFirstWrite,
 
-    /// <summary>Only once it <see cref="LaneTransaction.IsLong"/>.</summary>
+    /// <summary>Only once the transaction has become long (<see cref="LaneTransaction.IsLong"/>).</summary>
     WhenLong,
 }
 
@@ -24,7 +24,7 @@ internal sealed record TransactionOptions
     /// <summary>The database.</summary>
     public string Database { get; init; } = "main";
 
-    /// <summary>The mode that its client has named.</summary>
+    /// <summary>The mode that the client requested.</summary>
     public TransactionMode Mode { get; init; }
 
     /// <inheritdoc cref="Transactions.LockTime"/>
@@ -60,10 +60,12 @@ internal sealed record TransactionOptions
     /// <summary>The client and its token.</summary>
     public Caller Caller => StoredToken.CallerOf(Client, Token);
 
-    /// <summary>How long others wait for it, at most 24 days; null for <see cref="TransactionLimits.Timeout"/>.</summary>
+    /// <summary>
+    /// How long other clients may have to wait for the transaction, at most 24 days; null for <see cref="TransactionLimits.Timeout"/>.
+    /// </summary>
     public TimeSpan? Duration { get; init; }
 
-    /// <summary>Whether its client will show that it is alive, and therefore wants the node's longer limit as its duration.</summary>
+    /// <summary>Whether the client will send keep-alives, and therefore wants the node's longer time limit as its duration.</summary>
     public bool KeepsAlive { get; init; }
 
     /// <summary>Whether it must begin on the master, because it will change the schema.</summary>
@@ -87,7 +89,7 @@ internal sealed record TransactionOptions
     /// <summary>Whether the client does not learn the ids of inserted rows unless it selects them. Then they cause no conflicts.</summary>
     public bool HidesIds { get; init; }
 
-    /// <summary>Whether inserted rows may get other rowids at the commit than at first.</summary>
+    /// <summary>Whether inserted rows may get different rowids at the commit than when they were first inserted.</summary>
     public bool MayRenumberRows => Rules.HidesIds || Rules.HidesRowids;
 
     /// <summary>Whether foreign keys are not enforced.</summary>
@@ -100,8 +102,8 @@ internal sealed record TransactionOptions
             WithoutForeignKeys = WithoutForeignKeys,
             HidesIds = HidesIds,
 
-            // Inserts with different keys of their own then do not conflict. A deferred transaction is SQLite's BEGIN, and applications
-            // for SQLite may use any rowid.
+            // With hidden rowids, inserts with different explicit keys do not conflict. A deferred transaction is SQLite's BEGIN, and
+            // applications for SQLite may use any rowid.
             HidesRowids = Mode == TransactionMode.Concurrent && !HidesIds,
         };
 }

@@ -10,7 +10,7 @@ using DistDb.Node.Replication.Writes;
 namespace DistDb.Node.Replication.Transactions;
 
 /// <summary>The interactive transactions of this node's clients (docs/adr/0061). Thread safe.</summary>
-/// <param name="suspect">Has a database compared soon.</param>
+/// <param name="suspect">Schedules a comparison of a database.</param>
 internal sealed class TransactionRegistry(
     NodeId self,
     TransactionLimits limits,
@@ -138,10 +138,14 @@ internal sealed class TransactionRegistry(
     /// <summary>Rolls back a transaction whose write lock the leader has taken away.</summary>
     public void OnLockLost(Guid transaction, Failure reason) => _transactions.GetValueOrDefault(transaction)?.TryRollBack(reason);
 
-    /// <summary>The leader's file has given a commit another effect than this node's, so one of the two may be wrong.</summary>
+    /// <summary>
+    /// Reports that a commit had a different effect on the leader's file than on this node's, so one of the two files may be wrong.
+    /// </summary>
     public void OnIrreproducible(string database) => suspect(database);
 
-    /// <summary>Ends transactions that are past their deadline or whose token has ended. Called every few dozen milliseconds.</summary>
+    /// <summary>
+    /// Ends transactions that are past their deadline or whose token is no longer valid. Called every few dozen milliseconds.
+    /// </summary>
     public void Sweep()
     {
         runner.Sweep();
@@ -167,7 +171,7 @@ internal sealed class TransactionRegistry(
             }
         }
 
-        // Whether other clients wait for a transaction, or may lack what it uses.
+        // Whether other clients are waiting for a transaction, or may run short of the resources that it uses.
         bool IsInTheWay(Transaction transaction) =>
             transaction.IsAwaited
             || limits.IsCrowded(_transactions.Count, transaction.MemoryBytes)

@@ -11,11 +11,14 @@ using DistDb.Node.Telemetry;
 
 namespace DistDb.Node.Replication.Transactions;
 
-/// <summary>What the lanes know of a <see cref="Transaction"/>. While it has a request there, only the lane uses its journal.</summary>
+/// <summary>
+/// The part of a <see cref="Transaction"/> that the lanes use. While the transaction has a request in a lane, only that lane may use its
+/// journal.
+/// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The token source has neither a timer nor a wait handle.")]
 internal sealed class LaneTransaction(TransactionOptions options, TransactionJournal journal)
 {
-    /// <summary>The repetitions grow with the square of this.</summary>
+    /// <summary>The number of re-executed statements grows with the square of this limit.</summary>
     private const int StepsMax = 100;
 
     private static readonly TimeSpan _spentMax = TimeSpan.FromSeconds(1);
@@ -34,17 +37,20 @@ internal sealed class LaneTransaction(TransactionOptions options, TransactionJou
     public TimeSpan Spent { get; set; }
 
     /// <summary>
-    /// Whether it is too expensive to repeat for each statement. Then it needs the write lock, and nothing runs beside it.
+    /// Whether the transaction is too expensive to re-execute for each statement. If so, it needs the write lock, and no other transaction
+    /// runs concurrently.
     /// </summary>
     public bool IsLong => Spent > _spentMax || journal.Steps.Count > StepsMax;
 
     /// <summary>Its place in the <see cref="ConflictQueues"/>, or null.</summary>
     public int? Queue { get; set; }
 
-    /// <summary>Until when its request may wait there; null if it does not.</summary>
+    /// <summary>Until when its request may wait in that queue; null if it is not waiting.</summary>
     public Deadline? QueuedUntil { get; set; }
 
-    /// <summary>When others stop waiting for it there, because its client sends nothing; null during a request or its commit.</summary>
+    /// <summary>
+    /// When other transactions in the queue stop waiting for this one because its client is idle; null during a request or the commit.
+    /// </summary>
     public Deadline? PausesAt { get; set; }
 }
 
@@ -79,7 +85,9 @@ internal sealed class TransactionRunner(
     NodeRuntime runtime
 )
 {
-    /// <summary>A statement of a member delays the commits of its group. A slower one is repeated after them.</summary>
+    /// <summary>
+    /// A statement of a member delays the commits of its group. A statement that takes longer than this is run again after those commits.
+    /// </summary>
     private static readonly TimeSpan _inGroupMax = TimeSpan.FromMilliseconds(250);
 
     private readonly Lock _lock = new();
@@ -143,7 +151,9 @@ internal sealed class TransactionRunner(
         return call.Completion.Task;
     }
 
-    /// <summary>A transaction has ended. Stops its request, and lets those run that have waited for it.</summary>
+    /// <summary>
+    /// Notes that a transaction has ended. Stops its request, and lets the transactions that were waiting for it continue.
+    /// </summary>
     /// <param name="undoes">Whether the writer may still have its effects, which no entry or member of its group will remove.</param>
     public void End(LaneTransaction transaction, bool undoes)
     {
@@ -174,7 +184,7 @@ internal sealed class TransactionRunner(
         }
     }
 
-    /// <summary>Notes an error of a statement or a commit if it is a conflict, so that the same statement waits next time.</summary>
+    /// <summary>Records the error of a statement or commit if it is a conflict, so that the same statement waits next time.</summary>
     /// <returns>The error for the client.</returns>
     public Failure NoteConflict(LaneTransaction transaction, Failure failure)
     {
@@ -353,7 +363,7 @@ internal sealed class TransactionRunner(
         var limit = journal.Predecessor is not null && request.Deadline.Remaining > _inGroupMax ? _inGroupMax : request.Deadline.Remaining;
         using var lease = databases.LeaseForWriting(database);
 
-        // This comes first, because the reads that it makes unnecessary must not count towards the size.
+        // This check comes first, because the reads that it makes unnecessary must not count towards the size limit.
         var outcome = lease.Writer.Check(journal, rights, limit);
         if (outcome.IsOver)
         {

@@ -5,9 +5,9 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Transactions;
 
 /// <summary>
-/// What another node needs to resume a transaction, apart from its statements (docs/adr/0061). A client gets it only signed.
+/// What another node needs to resume a transaction, apart from its statements (docs/adr/0061). Clients only receive it in signed form.
 /// </summary>
-/// <param name="Context">The id for the log, the seed, and the time; that is 0 if no statement has run in a lane.</param>
+/// <param name="Context">The id for the log, the seed and the time. The time is 0 if no statement has run in a lane.</param>
 /// <param name="BegunAtMs">When its age was zero, by the cluster's clock, in milliseconds since 1970 UTC.</param>
 /// <param name="AsOf">See <see cref="WriteCommand.AsOf"/>.</param>
 /// <param name="Position">See <see cref="Database.Writes.TransactionJournal.Position"/>.</param>
@@ -30,7 +30,7 @@ internal sealed record TransactionTicket(TransactionContext Context, long BegunA
         );
     }
 
-    /// <summary>Its fields in their order, filled up with zeros to <see cref="Bytes"/>.</summary>
+    /// <summary>Encodes the fields in order, padded with zeros to <see cref="Bytes"/>.</summary>
     public byte[] Encode()
     {
         var writer = new WireWriter();

@@ -32,8 +32,10 @@ internal sealed class DatabaseBackups(
     public required Func<bool> IsCatchingUp { get; init; }
 
     /// <summary>Copies databases as of one log entry into separate files. Other requests are not blocked.</summary>
-    /// <param name="name">A database, which need not exist; null for all except the query history, which belongs to its cluster.
-    /// The folder then also gets the <see cref="TokenFile"/>.</param>
+    /// <param name="name">
+    /// A database, which need not exist; null for all except the query history, which belongs to its cluster. The directory then also gets
+    /// the <see cref="TokenFile"/>.
+    /// </param>
     /// <param name="isStrong">Whether they must have all acknowledged writes, which needs a majority; otherwise this node's.</param>
     /// <param name="cancellationToken">Cancels the operation between two databases.</param>
     /// <param name="gaps">Receives the databases that are left out because this node's file is suspect or missing. If it is null, such a
@@ -84,7 +86,7 @@ internal sealed class DatabaseBackups(
         }
     }
 
-    /// <summary>Keeps databases as of one log entry, until the result is disposed. That reads none of them.</summary>
+    /// <summary>Pins databases at one log entry until the result is disposed, without reading any of them.</summary>
     /// <inheritdoc cref="BackUpAsync" path="/param"/>
     /// <returns>The snapshot, or the reason for the failure.</returns>
     public async Task<(IBackupSnapshot? Snapshot, Failure? Failure)> PinAsync(
@@ -161,7 +163,7 @@ internal sealed class DatabaseBackups(
             return (null, moved);
         }
 
-        // Before the snapshot: a repair that ends after it must count as later than its backup.
+        // Read these before taking the snapshot, because a repair that ends after it must count as later than its backup.
         var copyIndexes = (name is null ? databases.Names.AsEnumerable() : [name]).ToDictionary(database => database, CopyIndexOf);
 
         // The snapshot selects the databases, because an earlier list could lack one that exists at its entry. The tokens must be of the

@@ -115,7 +115,7 @@ internal sealed class DatabaseLoader(
     /// after a failure, repeat it with new ones. The leader rejects every step once the cluster is open. Only the master can do this.
     /// </summary>
     /// <param name="backups">The databases, including <c>main</c>.</param>
-    /// <param name="folder">The folder with their files, which <see cref="ImportedFile.Prepare"/> has accepted.</param>
+    /// <param name="folder">The directory with their files, which <see cref="ImportedFile.Prepare"/> has accepted.</param>
     /// <param name="tokens">The tokens to add to those that the cluster has.</param>
     /// <param name="timeline">Records where the data comes from.</param>
     /// <returns>The reason for the failure, or null.</returns>

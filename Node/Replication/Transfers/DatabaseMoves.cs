@@ -75,8 +75,8 @@ internal sealed class DatabaseMoves(
         CancellationToken cancellationToken
     )
     {
-        // While this one has the write lock, no client's transaction has it: those that wait have done nothing, and can begin at the
-        // target. If the lock is not available in time, the write freeze rolls back its owner, which is just as safe.
+        // While this transaction holds the write lock, no client's transaction does. The transactions that are waiting have done nothing,
+        // and can begin at the target. If the lock is not available in time, the write freeze rolls back its owner, which is just as safe.
         using var lockHolder = transactions.Open(new() { Database = name, Mode = Data.Core.TransactionMode.Immediate }, out _);
         if (lockHolder is not null)
         {
@@ -92,7 +92,7 @@ internal sealed class DatabaseMoves(
     /// </summary>
     /// <param name="name">The database.</param>
     /// <param name="id">The id of its move.</param>
-    /// <param name="path">The file to create. Temporary files are left in its folder.</param>
+    /// <param name="path">The file to create. Temporary files are left in its directory.</param>
     /// <param name="cancellationToken">Cancels between two steps.</param>
     /// <returns>The reason for the failure, or null.</returns>
     /// <exception cref="StorageFailedException">The disk failed, or is full.</exception>
@@ -154,7 +154,7 @@ internal sealed class DatabaseMoves(
     /// move may be committed only if this has succeeded. Only the master can do this.
     /// </summary>
     /// <param name="name">The database.</param>
-    /// <param name="path">The result of <see cref="ExportAsync"/>, which is consumed. Temporary files are left in its folder.</param>
+    /// <param name="path">The result of <see cref="ExportAsync"/>, which is consumed. Temporary files are left in its directory.</param>
     /// <param name="caller">The client that sent the file.</param>
     /// <param name="warnings">Receives the problems that do not prevent the move.</param>
     /// <param name="cancellationToken">Cancels the transfer. The file may be loaded anyway.</param>

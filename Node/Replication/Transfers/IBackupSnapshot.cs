@@ -41,7 +41,7 @@ internal interface IBackupSnapshot : IDisposable
     void Skip(DatabaseVersion database);
 
     /// <summary>Writes the <see cref="BackupFile"/> of a database as <c>&lt;database&gt;.db</c>, and returns its path.</summary>
-    /// <param name="folder">The same folder in all calls. It also gets temporary files.</param>
+    /// <param name="folder">The same directory in all calls. It also gets temporary files.</param>
     /// <exception cref="Exception">This database has failed; see <see cref="Database.Comparison.PinnedDatabases.IsOfStorage"/>.</exception>
     string Write(DatabaseVersion database, string folder, CancellationToken cancellation);
 }

@@ -32,7 +32,7 @@ internal sealed class TemplateCopies(
     /// new database appears with all its content, or not at all.
     /// </summary>
     /// <param name="copy">The two databases.</param>
-    /// <param name="command">Has the caller and its idempotency key.</param>
+    /// <param name="command">Contains the caller and its idempotency key.</param>
     /// <param name="timeout">The time in which the copy must be replicated. Loading it then takes only a moment.</param>
     /// <param name="cancellationToken">Cancels the copy. Once it is replicated, it may be loaded anyway.</param>
     public async Task<WriteResult> CopyAsync(
@@ -106,7 +106,8 @@ internal sealed class TemplateCopies(
             var (made, failure) = await backups.BackUpTemplateAsync(template, own, inTime.Token);
             if (applied.Rules.Moves.GetValueOrDefault(template) is { State: MoveState.Moved or MoveState.Arriving })
             {
-                // Its file here may be outdated. Not FailureCode.Moved: a client would take that for the database of its connection.
+                // Its file here may be outdated. Do not use FailureCode.Moved, because a client would assume that it refers to the database
+                // of its own connection.
                 const string Advice = "Nothing was done; copy it in the cluster that serves it.";
                 failure = new(FailureCode.NoSuchDatabase, $"The template \"{template}\" has moved away, or has not arrived yet. {Advice}");
             }

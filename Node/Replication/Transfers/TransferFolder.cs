@@ -7,15 +7,15 @@ using DistDb.Node.Storage;
 
 namespace DistDb.Node.Replication.Transfers;
 
-/// <summary>The folder for files in transfer, and the errors of its disk. Thread safe.</summary>
+/// <summary>The directory for files in transfer, and the errors of its disk. Thread safe.</summary>
 internal sealed partial class TransferFolder(NodeFolder folder, ILogger logger)
 {
-    /// <summary>The folder. It is emptied when the node starts.</summary>
+    /// <summary>The directory. It is emptied when the node starts.</summary>
     public string Path => folder.TransferPath;
 
     /// <summary>
-    /// Logs that a file in transfer could not be read or written, and returns the error for its client. That lacks the exception's message,
-    /// which contains paths of this node.
+    /// Logs that a file in transfer could not be read or written, and returns the error for its client. That error omits the exception's
+    /// message, which contains paths of this node.
     /// </summary>
     public Failure ReportFailure(Exception exception)
     {

@@ -1,8 +1,8 @@
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// The median of the voters' clocks as the time of day, with the machine's timers. Use it for whatever expires, because one machine's
-/// clock can be weeks ahead. If the median is uncertain, it is the earliest candidate. Thread safe.
+/// A time provider that reports the median of the voters' clocks, and uses this machine's timers. Use it for anything that expires, because
+/// a single machine's clock can be weeks ahead. If the median is uncertain, it reports the earliest candidate. Thread safe.
 /// </summary>
 internal sealed class AgreedTime(EntryClock clock) : TimeProvider
 {

@@ -10,10 +10,15 @@ namespace DistDb.Node.Replication.Writes;
 /// <param name="Phase">How far the start of the cluster has progressed.</param>
 /// <param name="Master">The master.</param>
 /// <param name="SchemaPolicy">Which nodes accept schema changes.</param>
-/// <param name="Tokens">The tokens. While the databases are being replaced, the previous ones. Null until this node has had any.</param>
+/// <param name="Tokens">
+/// The tokens, or null if this node has not loaded any yet. While the databases are being replaced, the previous tokens apply.
+/// </param>
 internal sealed record WriteRules(ClusterPhase Phase, NodeId Master, SchemaPolicy SchemaPolicy, TokenSet? Tokens)
 {
-    /// <summary>The databases whose drop is committed, but which this node may still have. Later tokens are not meant for them.</summary>
+    /// <summary>
+    /// The databases whose drop is committed, but which this node may still have. Tokens that are created after the drop do not apply to
+    /// them.
+    /// </summary>
     public ImmutableHashSet<string> Dropping { get; init; } = [];
 
     /// <summary>The moves to and from other clusters, by the names of their databases.</summary>
@@ -26,8 +31,8 @@ internal sealed record WriteRules(ClusterPhase Phase, NodeId Master, SchemaPolic
     public Lineage Lineage { get; init; } = Lineage.None;
 
     /// <summary>
-    /// The <see cref="ProtocolVersion"/> that the cluster uses. It decides about new entries, operations and behavior between nodes. An
-    /// entry that is already in the log has <see cref="WriteBatch.Protocol"/> instead.
+    /// The <see cref="ProtocolVersion"/> that the cluster uses. It applies to new entries, operations and behavior between nodes. An entry
+    /// that is already in the log uses <see cref="WriteBatch.Protocol"/> instead.
     /// </summary>
     public int Protocol { get; init; } = ProtocolVersion.Oldest;
 
@@ -141,7 +146,9 @@ internal sealed class AppliedState(DatabaseSet databases)
         }
     }
 
-    /// <summary>Makes a committed entry of the cluster's lane count for the <see cref="Rules"/>. Thread safe.</summary>
+    /// <summary>
+    /// Updates the <see cref="Rules"/> for a committed entry of the cluster's lane before the entry is applied. Thread safe.
+    /// </summary>
     public void Anticipate(LogIndex index, WriteBatch batch)
     {
         lock (_lock)

@@ -5,9 +5,9 @@ using DistDb.Node.Database;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// Decides whether a caller may still do what it was admitted for, by the identity of its token and of its database (ADR 42). Every
-/// statement and operation passes here: on the leader if it writes, and on its own node if it reads. It knows all committed entries that
-/// this node has received, so it never waits for a lane. Thread safe.
+/// Decides whether a caller that was admitted earlier is still authorized, based on the identity of its token and its database (ADR 42).
+/// Every statement and operation is checked here: writes on the leader, and reads on the node that runs them. The checks take into account
+/// all committed entries that this node has received, so they never wait for a lane. Thread safe.
 /// </summary>
 internal sealed class Authority(AppliedState applied, DatabaseSet databases, TimeProvider time)
 {
@@ -15,7 +15,7 @@ internal sealed class Authority(AppliedState applied, DatabaseSet databases, Tim
 
     private readonly ConcurrentDictionary<IWatched, byte> _watched = [];
 
-    /// <summary>Work on this node that must end with its caller's token.</summary>
+    /// <summary>Work on this node that must be stopped when its caller's token expires or is revoked.</summary>
     public interface IWatched
     {
         Caller Caller { get; }
@@ -24,22 +24,27 @@ internal sealed class Authority(AppliedState applied, DatabaseSet databases, Tim
         void End(Failure reason);
     }
 
-    /// <summary>The creation of the database that has a name now; null if this node has none, or only one that is being dropped.</summary>
+    /// <summary>
+    /// The creation index of the database that currently has this name. Null if this node has no such database, or if it is being dropped.
+    /// </summary>
     public long? CreationOf(string database) => applied.Rules.Dropping.Contains(database) ? null : databases.CreationOf(database);
 
-    /// <summary>The database that has a name now; null as for <see cref="CreationOf"/>.</summary>
+    /// <summary>The id of the database that currently has this name; null as for <see cref="CreationOf"/>.</summary>
     public DatabaseId? IdOf(string database) => CreationOf(database) is { } creation ? new(database, creation) : null;
 
-    /// <summary>The lasting identity of the database that has a name now; null as for <see cref="CreationOf"/>.</summary>
+    /// <summary>The lasting identity of the database that currently has this name; null as for <see cref="CreationOf"/>.</summary>
     public DatabaseOrigin? OriginOf(string database) => IdOf(database) is { } id ? applied.Rules.Lineage.OriginOf(id) : null;
 
-    /// <summary>Why a write or an operation is no longer accepted, or null. An operation is compared with moves when it runs.</summary>
+    /// <summary>
+    /// Why a write or an operation is no longer accepted, or null. An operation is checked against database moves later, when it runs.
+    /// </summary>
     public Failure? Check(WriteCommand write) =>
         write.Operation switch
         {
             null => CheckWriter(write.Caller, write.Database, write.AsOf),
 
-            // It cannot change a database that was created while it waited. That may be its own, from an attempt with the same id.
+            // This operation cannot change a database that was created while it waited. An earlier attempt with the same id may even have
+            // created that database.
             LoadDatabaseOperation { Template: not null } => CheckToken(write.Caller, write.Target),
             _ => CheckToken(write.Caller, write.Target) ?? CheckCreation(write.Target, write.AsOf),
         };
@@ -65,8 +70,9 @@ internal sealed class Authority(AppliedState applied, DatabaseSet databases, Tim
             : null;
 
     /// <summary>
-    /// Why a caller is no longer accepted, or null. A read must pass before and after it takes its snapshot: the first check keeps a new
-    /// token from an old database, and the second an old token from rows that were written after its end.
+    /// Why a caller is no longer accepted, or null. A read must pass before and after it takes its snapshot: the first check prevents a new
+    /// token from reading an old database, and the second prevents an old token from reading rows that were written after it became
+    /// invalid.
     /// </summary>
     /// <param name="database">The database that it uses; null for none.</param>
     /// <param name="asOf">See <see cref="WriteCommand.AsOf"/>; null for whichever database has the name.</param>
@@ -80,7 +86,7 @@ internal sealed class Authority(AppliedState applied, DatabaseSet databases, Tim
     public Failure? CheckBeforeWait(Caller caller, string database, long? asOf) =>
         CheckToken(caller, database) ?? CheckCreation(database, asOf);
 
-    /// <summary>Ends some work as soon as its caller is no longer accepted, until <see cref="Forget"/>.</summary>
+    /// <summary>Stops the work as soon as its caller is no longer authorized. This applies until <see cref="Forget"/> is called.</summary>
     public void Watch(IWatched work) => _watched.TryAdd(work, 0);
 
     /// <summary>Reverses <see cref="Watch"/>.</summary>
@@ -98,7 +104,9 @@ internal sealed class Authority(AppliedState applied, DatabaseSet databases, Tim
         }
     }
 
-    /// <summary>Why a caller's token gives no access to a database, wherever that is; or null.</summary>
+    /// <summary>
+    /// Returns why the caller's token does not grant access to a database, regardless of which cluster has it, or null if it does.
+    /// </summary>
     public Failure? CheckToken(Caller caller, string? database)
     {
         var rules = applied.Rules;
@@ -118,7 +126,7 @@ internal sealed class Authority(AppliedState applied, DatabaseSet databases, Tim
             var token when !token.MayUse(database) => token.RefusalOf(database),
             _ when !rules.Dropping.Contains(database) => null,
 
-            // The file that is being deleted is not an earlier database, but the one of this token. Its client needs the new address.
+            // The file that is being deleted belongs to this token's own database, not to an earlier one. The client needs the new address.
             _ when rules.Moves.GetValueOrDefault(database) is { State: MoveState.Moved } move => move.RefusalOf(database),
             _ => new(
                 FailureCode.NotReady,

@@ -44,7 +44,8 @@ internal sealed class BatchExecutor(
 )
 {
     /// <summary>
-    /// A write may delay the others in its batch this far beyond their time limits. Their nodes wait twice as long for the answer.
+    /// The longest that a write may delay the other writes in its batch beyond their time limits. Their nodes wait twice as long for the
+    /// answer.
     /// </summary>
     private static readonly TimeSpan _overrunMax = TimeSpan.FromMilliseconds(500);
 
@@ -94,7 +95,7 @@ internal sealed class BatchExecutor(
             }
             else
             {
-                // The write that was running need not be the cause. Executed alone, only the cause fails again.
+                // The write that was running need not be the cause. When each write is executed alone, only the faulty one fails again.
                 queue.PutBack([.. writes.Select(write => write with { RunsAlone = true })], batch.Term);
             }
         }
@@ -119,7 +120,7 @@ internal sealed class BatchExecutor(
     }
 
     /// <summary>Proposes a configuration.</summary>
-    /// <param name="worker">Has the cluster's lane.</param>
+    /// <param name="worker">The worker that holds the cluster's lane.</param>
     /// <param name="term">The term in which this node leads.</param>
     /// <param name="proposal">The configuration. It is dropped if it lacks a node that has become the master in the meantime.</param>
     public void Configure(Worker worker, Term term, ProposedMembership proposal)
@@ -131,9 +132,10 @@ internal sealed class BatchExecutor(
     }
 
     /// <summary>
-    /// Proposes the cluster's id. If it starts from a backup, the entry before marks it as restoring, so no client writes.
+    /// Proposes the cluster's id. If the cluster starts from a backup, an earlier entry first marks it as restoring, so that clients cannot
+    /// write.
     /// </summary>
-    /// <param name="worker">Has all lanes.</param>
+    /// <param name="worker">The worker that holds all lanes.</param>
     /// <param name="term">The term in which this node leads.</param>
     public void Form(Worker worker, Term term)
     {
@@ -162,8 +164,9 @@ internal sealed class BatchExecutor(
     }
 
     /// <summary>
-    /// The earliest time for an entry, in milliseconds since 1970 UTC. Later writes must not get an earlier time than its transactions
-    /// have. A lock holder has its time from a leader; any other has it from its own node, whose clock may be wrong.
+    /// The earliest allowed time for an entry, in milliseconds since 1970 UTC. Later writes must not get an earlier time than the entry's
+    /// transactions. A transaction that holds the write lock got its time from a leader. Any other transaction got it from its own node,
+    /// whose clock may be wrong.
     /// </summary>
     private long FindEarliestTime(List<QueuedWrite> candidates)
     {
@@ -182,8 +185,8 @@ internal sealed class BatchExecutor(
 
     /// <summary>The context in which the writes of a new entry run.</summary>
     /// <remarks>
-    /// Time and seed are part of the entry. If each node used its own, CURRENT_TIMESTAMP and random() would give every replica other rows.
-    /// The index is only a guess, which is right unless other lanes write too; the commit corrects it.
+    /// Time and seed are part of the entry. If each node used its own, CURRENT_TIMESTAMP and random() would give every replica different
+    /// rows. The index is only a guess, which is right unless other lanes write too; the commit corrects it.
     /// </remarks>
     private EntryContext NewContext(List<QueuedWrite> candidates) =>
         new(
@@ -196,7 +199,9 @@ internal sealed class BatchExecutor(
         );
 
     /// <summary>Executes a batch, and decides whether it becomes a log entry.</summary>
-    /// <param name="candidates">The writes. Emptied once the batch has the outcomes of all that were not put back.</param>
+    /// <param name="candidates">
+    /// The writes. The list is cleared once the batch has an outcome for every write that was not put back.
+    /// </param>
     private void Execute(Worker worker, WriteStep.Execute step, List<QueuedWrite> candidates, BatchRun run, EntryContext context)
     {
         var batch = run.Batch;
@@ -226,8 +231,9 @@ internal sealed class BatchExecutor(
         }
         else if (batch.Succeeded.Count == 0)
         {
-            // Errors enter no log, so nothing proves that this node still leads. A deposed leader that is cut off could report a violated
-            // UNIQUE constraint for a row that the new leader has long deleted. So a majority must confirm it first.
+            // Errors are not logged, so no commit proves that this node is still the leader. A deposed leader that is cut off could report
+            // a violated UNIQUE constraint for a row that the new leader has long deleted. A majority must therefore confirm the leadership
+            // first.
             batch.Transaction?.Rollback();
             AnswerOnceStillLeader(batch);
         }
@@ -337,7 +343,7 @@ internal sealed class BatchExecutor(
     /// <summary>Executes a write, and adds its outcome to the batch.</summary>
     /// <param name="write">The write.</param>
     /// <param name="run">Its batch.</param>
-    /// <param name="urgent">The first deadline in the batch. Its writes cannot be answered while another one runs.</param>
+    /// <param name="urgent">The earliest deadline in the batch. No write of the batch can be answered while another one is running.</param>
     /// <returns>False if the write was interrupted to keep that deadline, and must be executed alone.</returns>
     private bool TryExecute(QueuedWrite write, BatchRun run, Deadline urgent)
     {
@@ -409,7 +415,7 @@ internal sealed class BatchExecutor(
         var journal = TransactionJournal.Of(request);
         if ((run.Batch.Refusal ?? Check(request, journal, write.Command.Caller, run.Batch, rights, limit)) is { } failure)
         {
-            // Its node lets that statement wait next time.
+            // The position lets the client's node make that statement wait next time.
             return new WriteOutcome.Failed(journal.ConflictPosition is { } position ? failure with { StatementIndex = position } : failure);
         }
 
@@ -517,8 +523,9 @@ internal sealed class BatchExecutor(
             );
 
     /// <summary>
-    /// Answers the writes that did not fit, at once. Other failures wait until this node is confirmed as the leader, and are sent to the
-    /// next one otherwise. But a write that has filled one disk must not go on to fill the others.
+    /// Immediately answers the writes that failed because the disk is full. Other failures are reported only after this node is confirmed
+    /// as the leader; otherwise those writes are sent to the next leader. A write that has filled one disk must not be retried there and
+    /// fill the other disks too.
     /// </summary>
     private void RefuseForLackOfRoom(ExecutedBatch batch)
     {
@@ -550,8 +557,9 @@ internal sealed class BatchExecutor(
     }
 
     /// <summary>
-    /// Answers a batch without log entry. No entry confirms that this node was still the leader when it read the data that the answers
-    /// depend on, so a read round does. If this node is no longer the leader, the clients' nodes send the writes to the new one.
+    /// Answers a batch that produced no log entry. Without an entry, nothing confirms that this node was still the leader when it read the
+    /// data that the answers depend on, so a ReadIndex round confirms it instead. If this node is no longer the leader, the clients' nodes
+    /// send the writes to the new one.
     /// </summary>
     private void AnswerOnceStillLeader(ExecutedBatch batch)
     {
@@ -599,14 +607,16 @@ internal sealed class BatchExecutor(
         }
     }
 
-    /// <summary>Fails a write at once. Its repetitions get the same answer.</summary>
+    /// <summary>Fails a write at once. Retries of the write get the same answer.</summary>
     private void Refuse(QueuedWrite write, Term term, Failure failure)
     {
         queue.Refuse(write.Command.Id, failure, term);
         send(new(write.Command.Id.Node), new WriteRefused(write.Command.Id, term, failure));
     }
 
-    /// <summary>Refuses the write at which this node stops. It must not be sent to the next leader, which would stop as well.</summary>
+    /// <summary>
+    /// Refuses the write that causes this node to stop. The write must not be sent to the next leader, which would stop as well.
+    /// </summary>
     private void RefuseFatal(QueuedWrite write, Term term)
     {
         var failure = new Failure(

@@ -11,7 +11,7 @@ namespace DistDb.Node.Replication.Writes;
 /// <param name="log">How much the log may grow between two checkpoints.</param>
 /// <param name="changedMax">How many files may change between two checkpoints.</param>
 /// <param name="exists">Returns whether a file exists, without taking a lock.</param>
-/// <param name="disk">The log's disk. On a small one, the log may grow less.</param>
+/// <param name="disk">The disk that holds the log. On a small disk, the log is allowed to grow less.</param>
 /// <param name="time">The clock.</param>
 internal sealed class CheckpointSchedule(LogOptions log, int changedMax, Func<string, bool> exists, DiskAccount disk, TimeProvider time)
 {
@@ -19,7 +19,8 @@ internal sealed class CheckpointSchedule(LogOptions log, int changedMax, Func<st
     public const int IdleChangedMax = 16;
 
     /// <summary>
-    /// A busy node lets at least this many change. A closed file must be opened for its sync, which would otherwise double its cost.
+    /// A busy node allows at least this many files to change between checkpoints. A closed file must be opened to be synced, which would
+    /// otherwise double its cost.
     /// </summary>
     public const int BusyChangedMin = 2000;
 
@@ -27,7 +28,8 @@ internal sealed class CheckpointSchedule(LogOptions log, int changedMax, Func<st
     public static readonly TimeSpan IdleTime = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// Each file costs syncs. So for this many changed files, a checkpoint waits for the usual number of entries once more.
+    /// Every changed file has to be synced, so checkpoints are taken less often when many files change. Each group of this many files adds
+    /// the usual number of entries to the interval.
     /// </summary>
     private const int FilesPerInterval = 10;
 
@@ -36,7 +38,8 @@ internal sealed class CheckpointSchedule(LogOptions log, int changedMax, Func<st
     private readonly Queue<string> _remaining = new();
     private long _changedAt;
 
-    // These changed files cost no sync. If they counted, short-lived tenants would postpone the checkpoint faster than entries arrive.
+    // Changed files that were dropped, and need no sync. If they counted, short-lived tenants would postpone the checkpoint faster than
+    // entries arrive.
     private readonly HashSet<string> _dropped = [];
 
     // The last checkpoint, and the smallest size of the log since it began.
@@ -45,7 +48,10 @@ internal sealed class CheckpointSchedule(LogOptions log, int changedMax, Func<st
     private bool _isInStep;
     private long _logBytesMin;
 
-    /// <summary>Notes that a file has applied entries, or skipped them: after a crash, it may have them only in memory.</summary>
+    /// <summary>
+    /// Notes that a file has applied or skipped entries. Skipped entries count too, because after a crash the file may have them only in
+    /// memory.
+    /// </summary>
     public void NoteChanged(string name)
     {
         _changed.Add(name);
@@ -92,13 +98,13 @@ internal sealed class CheckpointSchedule(LogOptions log, int changedMax, Func<st
         : _remaining.TryPeek(out var name) ? new WriteStep.Sync(name, isFree(name))
         : new WriteStep.Checkpoint(_index);
 
-    /// <summary>That step begins.</summary>
+    /// <summary>Notes that the step returned by <see cref="Peek"/> has begun.</summary>
     public void BeginStep() => _isInStep = true;
 
-    /// <summary>That step has ended. If it has failed, the node stops, or a repair follows.</summary>
+    /// <summary>Notes that the current step has ended. If it failed, the node stops or a repair follows.</summary>
     public void EndStep() => (_isInStep, _isRunning) = (false, _remaining.TryDequeue(out _));
 
-    /// <summary>The files were opened, and have this entry on disk.</summary>
+    /// <summary>Starts over after the files were opened. All of them contain this entry on disk.</summary>
     public void Restart(LogIndex index)
     {
         (_index, _isRunning) = (index, false);

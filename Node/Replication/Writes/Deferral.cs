@@ -4,21 +4,27 @@ namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
 /// The entries that a follower leaves in the log for a while, so that they share one commit of their database (ADR 62). A deferred lane is
-/// simply no candidate for a step, so any event that concerns it ends the wait. Part of the <see cref="WriteScheduler"/>; not thread safe.
+/// simply not a candidate for a step, so any event that concerns it ends the wait. Part of the <see cref="WriteScheduler"/>; not thread
+/// safe.
 /// </summary>
 internal sealed class Deferral(LogTraffic traffic, TimeProvider time)
 {
-    /// <summary>How long an entry waits at most. Hundreds of tenants need that long until each has a dozen entries.</summary>
+    /// <summary>
+    /// The longest that an entry waits. With hundreds of tenants, it takes this long for each to accumulate a dozen entries.
+    /// </summary>
     public static readonly TimeSpan Delay = TimeSpan.FromSeconds(5);
 
-    /// <summary>A database that a client has needed within this time defers nothing, because another client would have to wait.</summary>
+    /// <summary>
+    /// A database defers no entries if a client has needed it within this time, because the next client would have to wait for them.
+    /// </summary>
     public static readonly TimeSpan DemandTime = TimeSpan.FromSeconds(1);
 
     /// <summary>For entries of this size, the cost of a commit no longer matters.</summary>
     private const int BytesMax = 64 << 10;
 
     /// <summary>
-    /// How far the log may advance meanwhile: 8,192 small entries. That limits the work after the last write, and that of a new leader.
+    /// How far the log may advance while entries are deferred: 8,192 small entries. This limits the work that remains after the last write,
+    /// and the work that a new leader must catch up on.
     /// </summary>
     private const int DistanceBytesMax = 8192 * LogTraffic.EntryBytesMin;
 
@@ -43,7 +49,9 @@ internal sealed class Deferral(LogTraffic traffic, TimeProvider time)
     /// <summary>Whether the entries should be in the file by now, so that they count as lag.</summary>
     public bool IsLate => _lateAt is { HasPassed: true };
 
-    /// <summary>Until when reads wait for the entries. The time begins with the first read, so a long write delays only those.</summary>
+    /// <summary>
+    /// The deadline until which reads wait for the entries. It starts with the first read, so a long write delays only the first few reads.
+    /// </summary>
     public Deadline CatchUp => _catchUp ??= time.DeadlineAfter(_catchUpMax);
 
     /// <summary>Adds an entry. Returns whether more may follow.</summary>

@@ -25,8 +25,8 @@ internal sealed partial class DifferingEntries(
     ILogger logger
 )
 {
-    /// <summary>An entry has had another result at its first attempt, and was rolled back. Its lane executes it again.</summary>
-    /// <exception cref="RaftStorageException">It belongs to the cluster's file, on which all databases depend.</exception>
+    /// <summary>Handles an entry whose first attempt had an unexpected result and was rolled back. Its lane executes it again.</summary>
+    /// <exception cref="RaftStorageException">The entry belongs to the cluster's file, on which all databases depend.</exception>
     public void OnMismatch(Worker worker, ReplayMismatchException e)
     {
         var name = worker.Step!.Scope!.Lane;
@@ -46,7 +46,7 @@ internal sealed partial class DifferingEntries(
     /// A bug has kept this node from applying an entry, so its lane stops until it has a copy that includes the entry. If several entries
     /// shared the step, they are first applied one by one, to find the cause.
     /// </summary>
-    /// <param name="worker">Has the lane, and has rolled back.</param>
+    /// <param name="worker">The worker that holds the lane. It has already rolled back.</param>
     /// <param name="name">The database.</param>
     /// <param name="index">The last entry of the step.</param>
     /// <param name="error">The bug; or a wrong checksum, on the only node of a cluster.</param>
@@ -54,7 +54,8 @@ internal sealed partial class DifferingEntries(
     {
         if (worker.Step is WriteStep.Commit)
         {
-            // SQLite may have committed. The lane would then pass the entries without an answer, and their writes would be sent again.
+            // SQLite may have committed. The lane would then skip the entries without answering their clients, and their writes would be
+            // sent again.
             pending.Skipped();
         }
 
@@ -87,7 +88,8 @@ internal sealed partial class DifferingEntries(
 
         if (attempt.Difference is not null)
         {
-            // After a power failure, the entry could have yet another result than the one that a comparison or an operator has seen.
+            // Otherwise, after a power failure, the entry could be executed again with a result that differs from the one that a comparison
+            // or an operator has seen.
             DatabaseFile.FlushLog(databases.PathOf(name));
         }
 
@@ -171,7 +173,7 @@ internal sealed partial class DifferingEntries(
         /// <summary>The first difference, or null.</summary>
         public FileMark? Difference { get; set; }
 
-        /// <summary>Why clients get no result if the file is marked, as a clause.</summary>
+        /// <summary>A clause that explains why clients get no result if the file is marked.</summary>
         public string Cause { get; set; } = "its copy of the database differs from the leader's";
 
         /// <summary>The results that clients of this node wait for.</summary>

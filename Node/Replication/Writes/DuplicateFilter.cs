@@ -4,7 +4,7 @@ namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
 /// Remembers the writes that a leader received in its term, so that it executes each once and answers repeated attempts like the first.
-/// Each node reports up to which write it needs no more answers, so this contains only writes in progress. Not thread safe.
+/// Each node reports its oldest write that still needs an answer, so the filter holds only writes in progress. Not thread safe.
 /// </summary>
 internal sealed class DuplicateFilter
 {
@@ -112,7 +112,7 @@ internal sealed class DuplicateFilter
 
         public Dictionary<long, Failure?> Writes { get; } = [];
 
-        /// <summary>Those of the accepted writes whose order matters.</summary>
+        /// <summary>The accepted writes whose order matters, each with its database and predecessor.</summary>
         public Dictionary<long, (string Database, long Sequence)> Predecessors { get; } = [];
 
         /// <summary>The last of these writes.</summary>

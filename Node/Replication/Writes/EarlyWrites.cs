@@ -4,8 +4,8 @@ namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
 /// Holds the writes that reached the leader before their predecessor. Large and small writes use different connections, so they often
-/// overtake each other, and waiting for the repetition would be slow. Holding a write is like a delay in the network. Each node limits the
-/// size of the writes that it has forwarded, and so what is held here. Not thread safe.
+/// overtake each other, and waiting for a retry would be slow. Holding a write is like a delay in the network. Each node limits the size of
+/// the writes that it has forwarded, which also limits how much is held here. Not thread safe.
 /// </summary>
 internal sealed class EarlyWrites(TimeProvider time)
 {

@@ -27,7 +27,9 @@ internal sealed partial class EntryApplier(
     ILogger logger
 )
 {
-    /// <summary>No further entry joins a commit after this time, because readers see none of its entries before it.</summary>
+    /// <summary>
+    /// No more entries are added to a commit after this time, because readers see none of its entries until it is committed.
+    /// </summary>
     private static readonly TimeSpan _sharedTimeMax = TimeSpan.FromMilliseconds(10);
 
     private readonly ReplayOrder _order = new(log.Disk, position);
@@ -64,8 +66,8 @@ internal sealed partial class EntryApplier(
     }
 
     /// <summary>
-    /// Opens the first of a lane's next entries, and those that can share its commit. Opens none if it is interrupted, or has to wait for
-    /// room on the disk.
+    /// Opens the first of a lane's next entries, and those that can share its commit. Opens none if the worker is interrupted, or has to
+    /// wait for room on the disk.
     /// </summary>
     /// <exception cref="ReplayMismatchException">An entry has a different effect here than recorded; see
     /// <see cref="DifferingEntries.OnMismatch"/>.</exception>
@@ -74,7 +76,7 @@ internal sealed partial class EntryApplier(
         var run = new Run(entries[0].Scope, worker.Interruption);
         long? started = null;
 
-        // The entry that begins the last series of consecutive ones. If it overtakes those of other lanes, the whole commit does.
+        // The first entry of the last run of consecutive entries. If it overtakes entries of other lanes, so does the whole commit.
         var (count, lastSeries) = (0, entries[0].Index);
 
         // Operations write little, and may be the ones that make room.
@@ -162,7 +164,7 @@ internal sealed partial class EntryApplier(
     }
 
     /// <summary>Applies the entries that a lane has skipped to the copy that is being installed.</summary>
-    /// <param name="worker">Has the lane.</param>
+    /// <param name="worker">The worker that holds the lane.</param>
     /// <param name="after">The last entry that the copy includes.</param>
     /// <returns>False if a later copy is needed, because an entry is gone, is an operation, or has failed.</returns>
     public bool TryCatchUp(Worker worker, LogIndex after)
@@ -178,7 +180,7 @@ internal sealed partial class EntryApplier(
                 if (own.Any(entry => entry.ReadScope() != scope))
                 {
                     // An operation, such as a restore, has changed the database since the copy was made. It cannot be repeated, because its
-                    // staged file is gone. Applying only the writes would give this node other data than the others.
+                    // staged file is gone. Applying only the writes would give this node different data from the other nodes.
                     return false;
                 }
 
@@ -207,7 +209,9 @@ internal sealed partial class EntryApplier(
         }
     }
 
-    /// <summary>Waits until the disk has more room than an attempt had, so that a large entry is not executed again and again.</summary>
+    /// <summary>
+    /// Waits until the disk has more room than the failed attempt needed, so that a large entry is not executed again and again.
+    /// </summary>
     private void AwaitRoom(Worker worker, long bytes)
     {
         while (log.Disk.TryWait() && !worker.Interruption.IsCancellationRequested && log.Disk.Room.BytesFor(DiskUse.Replay) <= bytes * 1.1)
@@ -276,12 +280,14 @@ internal sealed partial class EntryApplier(
         );
     }
 
-    /// <summary>Executes an entry as recorded, after the open ones. Does nothing if its file has it, or is missing.</summary>
+    /// <summary>
+    /// Executes an entry as recorded, after the open ones. Does nothing if the file already contains the entry, or is missing.
+    /// </summary>
     private void Execute(Run run, Entry entry, LogCommand? command)
     {
         var started = runtime.Time.GetTimestamp();
         var batch = command as WriteBatch;
-        // An entry without writes has no time, so it keeps that of its file.
+        // An entry without writes has no time of its own, so it uses the time stored in its file.
         var context = batch is null ? new(entry.Index.Value, databases.ClusterTimeMs, 0) : EntryContext.Of(entry.Index.Value, batch);
         run.Transaction?.BeginNext(context);
         if ((run.Transaction ??= databases.Begin(run.Scope.Lane, context)) is not { } transaction)
@@ -348,7 +354,7 @@ internal sealed partial class EntryApplier(
 
         public CancellationToken Interruption { get; } = interruption;
 
-        /// <summary>Null while the file had all of them.</summary>
+        /// <summary>The open transaction. Null as long as the file already contained every entry of the run.</summary>
         public EntryTransaction? Transaction { get; set; }
 
         public List<(int WriteCount, TimeSpan Duration)> Entries { get; } = [];

@@ -10,7 +10,7 @@ namespace DistDb.Node.Replication.Writes;
 internal sealed class EntryClock(NodeId self, MemberDirectory directory, IPeerTransport transport, LogTime log, TimeProvider time)
 {
     /// <summary>
-    /// The results of <see cref="Read"/> on two sound nodes differ by at most this, because they hear the clocks with delays.
+    /// The most that the results of <see cref="Read"/> differ between two healthy nodes, because clock readings reach them with a delay.
     /// </summary>
     public const long SkewMaxMs = 1000;
 
@@ -30,7 +30,7 @@ internal sealed class EntryClock(NodeId self, MemberDirectory directory, IPeerTr
     public void Receive(NodeId peer, long clockMs) => _clocks.Receive(peer, clockMs, time.GetTickMs());
 
     /// <summary>The time for the next entry, in milliseconds since 1970 UTC. Thread safe.</summary>
-    /// <param name="earliestMs">The result is neither earlier than this, nor than the log's time.</param>
+    /// <param name="earliestMs">A lower bound for the result. The result is also never earlier than the log's time.</param>
     public long Next(long earliestMs = 0)
     {
         var others = FindOtherVoters();

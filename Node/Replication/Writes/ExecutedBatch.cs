@@ -29,13 +29,13 @@ internal sealed class ExecutedBatch(EntryScope scope, Term term, long begunAt)
     /// </summary>
     public List<(QueuedWrite Write, WriteOutcome Outcome)> Unlogged { get; } = [];
 
-    /// <summary>Their effects; null if the database cannot be written, or once they were rolled back.</summary>
+    /// <summary>The transaction with the effects of the writes; null if the database cannot be written, or after a rollback.</summary>
     public EntryTransaction? Transaction { get; set; }
 
     /// <summary>Why the database cannot be written at all, or null.</summary>
     public Failure? Refusal { get; set; }
 
-    /// <summary>All writes, those of each node in their order.</summary>
+    /// <summary>All writes of the batch. The writes from each node are in the order in which that node submitted them.</summary>
     public IEnumerable<QueuedWrite> Writes =>
         Succeeded.Select(s => s.Write).Concat(Unlogged.Select(u => u.Write)).OrderBy(write => write.Command.Id.Sequence);
 

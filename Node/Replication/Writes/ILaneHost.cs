@@ -4,8 +4,8 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// What the <see cref="WriteScheduler"/> needs from its node (<see cref="LaneHost"/>). It calls these members under its
-/// lock, so they must neither wait nor call it.
+/// What the <see cref="WriteScheduler"/> needs from its node (<see cref="LaneHost"/>). The scheduler calls these members under its lock, so
+/// they must not block or call back into it.
 /// </summary>
 internal interface ILaneHost
 {
@@ -27,8 +27,11 @@ internal interface ILaneHost
     /// <summary>The lanes that an entry needs; null if it changes no file.</summary>
     EntryScope? ScopeOf(Entry entry);
 
-    /// <summary>An entry of the cluster's lane is committed. No lane has committed a later one to its file.</summary>
-    /// <returns>Its write if that changes tokens, which takes effect now, before the entry is applied; otherwise null.</returns>
+    /// <summary>Reports that an entry of the cluster's lane is committed. No lane has committed a later entry to its file yet.</summary>
+    /// <returns>
+    /// The id of the entry's write if it changes tokens, because such a change takes effect now, before the entry is applied; otherwise
+    /// null.
+    /// </returns>
     WriteId? Dispatching(Entry entry);
 
     /// <summary>Starts a thread that performs steps as a new <see cref="Worker"/>.</summary>

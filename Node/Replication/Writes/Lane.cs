@@ -16,7 +16,7 @@ internal readonly record struct LaneBacklog(LogIndex First, LogIndex Last, bool 
 /// </summary>
 internal sealed class Lane(string name, TimeProvider time)
 {
-    /// <summary>More entries than these rarely fit into one commit.</summary>
+    /// <summary>A single commit rarely has room for more entries than this.</summary>
     public const int SharedMax = 128;
 
     /// <summary>An entry usually takes less than a hundredth of this.</summary>
@@ -33,13 +33,16 @@ internal sealed class Lane(string name, TimeProvider time)
     /// <summary>The last entry that was added to the backlog.</summary>
     public LogIndex Last { get; set; }
 
-    /// <summary>On a follower, the first entries of the backlog if they wait or have waited for more; otherwise null.</summary>
+    /// <summary>
+    /// On a follower, the deferral of the first entries in the backlog, if they are waiting or have waited for more entries; otherwise
+    /// null.
+    /// </summary>
     public Deferral? Deferral { get; set; }
 
-    /// <summary>When a client has last needed its entries, as a timestamp; or null. Another one is likely to follow.</summary>
+    /// <summary>When a client last needed this lane's entries, as a timestamp, or null. Another client is likely to follow.</summary>
     public long? NeededAt { get; set; }
 
-    /// <summary>The worker that has it for a step, or null.</summary>
+    /// <summary>The worker that holds the lane for a step, or null.</summary>
     public Worker? Worker { get; set; }
 
     /// <summary>Its entry that was executed but is not in the file yet, or null.</summary>
@@ -51,16 +54,19 @@ internal sealed class Lane(string name, TimeProvider time)
     /// <summary>Why its file must be set aside before any other step, or null.</summary>
     public RepairRequest? Repair { get; set; }
 
-    /// <summary>When its next entry has last found no room ahead of the earlier entries of other lanes, as a timestamp; or null.</summary>
+    /// <summary>
+    /// When the next entry was last postponed because the disk had no room to apply it ahead of earlier entries of other lanes, as a
+    /// timestamp; or null.
+    /// </summary>
     public long? PostponedAt { get; set; }
 
-    /// <summary>Entries up to this one share no commit, because it has an unexpected effect.</summary>
+    /// <summary>Entries up to this index are committed one at a time, because the entry at this index had an unexpected effect.</summary>
     public LogIndex AloneUpTo { get; set; }
 
     /// <summary>Whether one of its interactive transactions has a request, or has ended.</summary>
     public bool HasTransactionWork { get; set; }
 
-    /// <summary>Whether statements have run since its last batch. Then writes come first.</summary>
+    /// <summary>Whether statements have run since its last batch. If so, queued writes run next.</summary>
     public bool HasTransacted { get; set; }
 
     /// <summary>Whether it may still have to answer clients for entries of an earlier term than the last committed one.</summary>
@@ -69,7 +75,9 @@ internal sealed class Lane(string name, TimeProvider time)
     /// <summary>When to look for free pages; null if it was not changed since the last look.</summary>
     public Deadline? CompactAt { get; set; }
 
-    /// <summary>Whether it has been used since <see cref="CompactAt"/> was set. If not, its database then gives up its cache.</summary>
+    /// <summary>
+    /// Whether the lane has been used since <see cref="CompactAt"/> was set. If not, its database releases its cache at that time.
+    /// </summary>
     public bool IsBusy { get; set; }
 
     public BatchPacer Pacer { get; } = new(time);
@@ -86,10 +94,10 @@ internal sealed class Lane(string name, TimeProvider time)
     /// <summary>Whether it has applied all committed entries, and is doing nothing.</summary>
     public bool IsDrained => IsFree && Backlog.Count == 0;
 
-    /// <summary>Whether it would be the same if it were created again, apart from its pacer.</summary>
+    /// <summary>Whether the lane holds no state apart from its pacer, so that it can be removed and created again.</summary>
     public bool IsIdle => IsDrained && CandidateNode is null && CompactAt is null && !OwesTerm;
 
-    /// <summary>Whether its last entries were so slow that a busy tenant could keep it behind for ever.</summary>
+    /// <summary>Whether the lane's recent entries were so slow to apply that it might never catch up with a busy tenant.</summary>
     public bool IsCostly { get; private set; }
 
     /// <summary>

@@ -14,7 +14,7 @@ internal sealed class LaneRestart(
     AppliedState applied
 )
 {
-    /// <summary>Whether files that are at an entry would skip entries that the lanes have not applied.</summary>
+    /// <summary>Whether continuing with files at this index would skip entries that the lanes have not applied.</summary>
     public bool WouldSkip(LogIndex index) => index > position.Applied;
 
     /// <summary>Reads the state from the files, and gives the lanes the entries after them.</summary>

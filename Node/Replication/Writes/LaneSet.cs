@@ -62,7 +62,7 @@ internal sealed class LaneSet
 
     public Lane? Find(string name) => _lanes.GetValueOrDefault(name);
 
-    /// <summary>The lanes that a scope names, which are not all that an exclusive one needs.</summary>
+    /// <summary>The lanes that a scope lists explicitly. An exclusive scope needs all other lanes as well.</summary>
     public IEnumerable<Lane> Of(EntryScope scope) =>
         scope.Others.Count == 0 ? [this[scope.Lane]] : [this[scope.Lane], .. scope.Others.Select(n => this[n])];
 
@@ -118,7 +118,7 @@ internal sealed class LaneSet
         _traffic.Add(entry);
         foreach (var lane in scope is null ? [] : Of(scope))
         {
-            // Its own scope is shared by all its entries, of which there may be millions.
+            // All entries of a lane share the lane's scope object, because there may be millions of them.
             lane.Backlog.Enqueue(new(entry.Index, entry.Term, lane.Scope == scope ? lane.Scope : scope!));
             lane.Last = entry.Index;
             if (!(_traffic.IsBusy && mayDefer(scope!.Lane) && TryDefer(lane, entry)))
@@ -199,7 +199,7 @@ internal sealed class LaneSet
         }
     }
 
-    /// <summary>The files were opened, and have all entries up to this one. No entry is open.</summary>
+    /// <summary>Starts over after the files were opened. They contain all entries up to this one. No entry may be open.</summary>
     public void Restart(LogIndex index, Term term)
     {
         foreach (var lane in _lanes.Values)

@@ -8,7 +8,7 @@ using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Writes;
 
-/// <summary>Where the writes and lock requests of all nodes arrive at the leader, and wait for their lanes. Thread safe.</summary>
+/// <summary>Receives the writes and lock requests of all nodes at the leader, and queues them for their lanes. Thread safe.</summary>
 /// <param name="send">Sends a message to a node, which may be this one.</param>
 internal sealed class LeaderWrites(
     RaftStorage log,
@@ -46,7 +46,7 @@ internal sealed class LeaderWrites(
         var asOf = log.LastIndex.Value;
         locks.Receive(from, request.Target is { AsOf: null } target ? request with { Target = target with { AsOf = asOf } } : request);
 
-        // Only now, so that a lock holder has its place in the queue before the waiting writers may run.
+        // This comes last, so that a lock holder has its place in the queue before the waiting writers may run.
         resumptions.Received(from, request);
     }
 
@@ -67,7 +67,9 @@ internal sealed class LeaderWrites(
     /// <summary>On the leader, the databases in which something has waited for a second.</summary>
     public List<BlockedWrites> FindBlocked() => queue.FindBlocked(TimeSpan.FromSeconds(1));
 
-    /// <summary>Ends the writes and transactions whose time or token has ended, even while their lanes are busy.</summary>
+    /// <summary>
+    /// Ends the writes and transactions that have timed out or whose token is no longer valid, even while their lanes are busy.
+    /// </summary>
     public void Sweep()
     {
         resumptions.Sweep();
@@ -75,7 +77,7 @@ internal sealed class LeaderWrites(
         var isStalled = disks.Room.IsStalled;
         foreach (var (id, term, failure) in ended.Concat(scheduler.Sweep(log.EntryBytes, isStalled, retention.TailBytes)))
         {
-            // A write that has timed out behind a lane without room should name that cause.
+            // If a write timed out because its lane is waiting for disk space, the error should report that cause.
             var full = isStalled && failure.Code == FailureCode.Timeout ? disks.RefusalOfAll() : null;
             send(new(id.Node), new WriteRefused(id, term, full ?? failure));
         }

@@ -13,7 +13,7 @@ internal enum EntryStage
     /// <summary>The log has committed it.</summary>
     Committed,
 
-    /// <summary>Also, clients may know its results, so reads wait for it.</summary>
+    /// <summary>It is committed, and clients may already know its results, so reads wait for it.</summary>
     Acknowledged,
 
     /// <summary>It is in the files.</summary>
@@ -30,7 +30,7 @@ internal enum EntryStage
 /// </summary>
 /// <param name="scope">Its lanes.</param>
 /// <param name="index">Its position in the log; zero for a proposal.</param>
-/// <param name="term">Its term. If the committed log has another one at that position, it is another entry.</param>
+/// <param name="term">Its term. If the committed log has a different term at that position, it contains a different entry.</param>
 /// <param name="own">The results of the writes in it that clients of this node wait for, in order.</param>
 internal sealed class OpenEntry(
     EntryScope scope,
@@ -64,7 +64,7 @@ internal sealed class OpenEntry(
     /// <summary>Whether it was committed before its execution.</summary>
     public bool IsFromLog { get; init; }
 
-    /// <summary>Whether clients may be answered before the SQLite commit, because that cannot change their results .</summary>
+    /// <summary>Whether clients may be answered before the SQLite commit, because that cannot change their results.</summary>
     public bool IsFinal { get; init; }
 
     /// <summary>Whether the proposal was rejected, so that no log contains it.</summary>

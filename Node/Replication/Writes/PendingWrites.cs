@@ -26,19 +26,20 @@ namespace DistDb.Node.Replication.Writes;
 /// </summary>
 internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions options, NodeRuntime runtime)
 {
-    // The leader enforces the client's time limit. This much later, no response will come.
+    // The leader enforces the client's time limit. If no response has arrived this long after the limit, none will.
     private static readonly TimeSpan _verdictGrace = TimeSpan.FromSeconds(1);
 
-    // Each database may always use this part of the bytes in transit, because the others may wait for a long write.
+    // Each database may always use this fraction of the limit on bytes in transit, because writes to other databases may be stuck behind a
+    // long write.
     private const int ForwardedShareDivisor = 16;
 
-    // For this many bytes of a write, the wait for the leader's response is one interval longer.
+    // The wait for the leader's response is extended by one resend interval each time the size of a write grows by this many bytes.
     private const long ResendBytes = 1 << 20;
 
     private readonly Lock _lock = new();
     private readonly WriteLimits _waiting = new(options.PendingWritesMax, options.PendingBytesMax);
 
-    // In order, so that attempts for a new leader are, too.
+    // Sorted by sequence number, so that writes are resent to a new leader in their original order.
     private readonly SortedDictionary<long, Pending> _pending = [];
 
     // The lanes that have pending writes.
@@ -74,7 +75,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     public Func<WriteCommand, Failure?> RefusalOf { get; init; } = _ => null;
 
     /// <summary>
-    /// How long a write waits while no leader is known, however late its deadline is, so that its client can try another node.
+    /// How long a write waits while no leader is known, regardless of its deadline, so that its client can try another node.
     /// </summary>
     public TimeSpan LeaderlessMax { get; init; } = new ReplicationOptions().RequestTimeout;
 
@@ -179,7 +180,9 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         return results;
     }
 
-    /// <summary>The writes, without operations and commits. Those that wait or run on the leader seem to be committing.</summary>
+    /// <summary>
+    /// Lists the pending writes, except operations and commits. Writes that are waiting or running on the leader are shown as committing.
+    /// </summary>
     public List<ActivityItem> List()
     {
         (WriteCommand Command, long AddedAtMs, string? Obstacle)[] writes;
@@ -259,10 +262,12 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
             )
         );
 
-    /// <summary>An entry of a term is committed. Reports may arrive in any order.</summary>
+    /// <summary>Reports that an entry of this term is committed. Reports may arrive in any order.</summary>
     /// <param name="term">The term.</param>
-    /// <param name="behind">The lanes that may still have entries of earlier terms. All others have reported theirs with
-    /// <see cref="Applied"/>.</param>
+    /// <param name="behind">
+    /// The lanes that may still have entries of earlier terms. All other lanes have already reported those entries through
+    /// <see cref="Applied"/>.
+    /// </param>
     public void AppliedTerm(Term term, IReadOnlySet<string> behind)
     {
         lock (_lock)
@@ -317,7 +322,10 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     public void Duplicate(WriteId id, Term term, LogIndex index, IReadOnlyList<StatementResult> results) =>
         Complete(id, term, new WriteResult.Done(index, results) { IsDuplicate = true });
 
-    /// <summary>This node was the leader and dropped a write before it was proposed. If it is its own, it counts as never sent.</summary>
+    /// <summary>
+    /// Reports that this node, as the leader, dropped a write before proposing it. If the write came from this node, it counts as never
+    /// sent.
+    /// </summary>
     public void Dropped(WriteId id, Term term)
     {
         lock (_lock)
@@ -330,8 +338,10 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     }
 
     /// <summary>Repeats unanswered writes, and ends those past their deadline. Called every few dozen milliseconds.</summary>
-    /// <param name="backlogs">The lanes that are behind and make progress. Sent writes wait for them beyond their limits, because their
-    /// results may be in there. New writes to a slow one are not sent, so that they can fail with a definite error.</param>
+    /// <param name="backlogs">
+    /// The lanes that are behind and make progress. Writes that were already sent wait for these lanes beyond their time limits, because
+    /// the backlog may contain their results. New writes to a slow lane are not sent, so that they can fail with a definite error.
+    /// </param>
     public void Sweep(IReadOnlyDictionary<string, LaneBacklog> backlogs)
     {
         lock (_lock)
@@ -343,13 +353,15 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         var now = runtime.Time.GetTickMs();
         var resendMs = (long)options.ResendInterval.TotalMilliseconds;
 
-        // A large write takes longer to execute and replicate. While it is in transit, the transport drops its repetitions.
+        // A large write takes longer to execute and replicate. While it is in transit, the transport drops its retries.
         SendAll(pending => now - pending.SentAtMs >= resendMs * (1 + (pending.Bytes / ResendBytes)));
 
         Expire(HasExpired, NoQuorum);
     }
 
-    /// <summary>Ends all writes with what is known about them, because the node stops. Later writes are rejected.</summary>
+    /// <summary>
+    /// Completes all writes with whatever is known about their outcome, because the node is stopping. Later writes are rejected.
+    /// </summary>
     public void Stop()
     {
         lock (_lock)
@@ -413,7 +425,9 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         return isSettled ? end.HasPassed || pending.IsOvertaken : end.Plus(_verdictGrace).HasPassed && !MayBeInBacklog(pending);
     }
 
-    /// <summary>Whether a write's lane still has entries that were committed when its time was over. The caller holds the lock.</summary>
+    /// <summary>
+    /// Whether a write's lane still has entries that were committed when the write's deadline passed. The caller holds the lock.
+    /// </summary>
     private bool MayBeInBacklog(Pending pending) =>
         _backlogs.TryGetValue(pending.Command.Lane, out var backlog) && backlog.First <= (pending.DecidedBy ??= backlog.Last);
 
@@ -496,9 +510,9 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     }
 
     /// <summary>
-    /// Whether the first attempt for the current term must wait. Many writes and their repetitions would fill the connections to the leader
-    /// and delay heartbeats; see also <see cref="Sweep"/>. Operations never wait, because they are small and all writes may depend on one
-    /// of them. Neither do commits: the writes before one may be waiting for its transaction, which would then time out as idle.
+    /// Whether the first attempt for the current term must wait. Many writes and their retries would fill the connections to the leader and
+    /// delay heartbeats; see also <see cref="Sweep"/>. Operations never wait, because they are small and all writes may depend on one of
+    /// them. Commits never wait either: earlier writes may be waiting for the commit's transaction, which would then time out as idle.
     /// </summary>
     private bool MustWait(Pending pending) =>
         pending is { Command: { Operation: null, Interactive: null }, Lane: var lane }
@@ -514,8 +528,8 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
 
     /// <summary>Whether it is certain that none of the attempts will be applied later.</summary>
     private bool IsSettled(Pending pending) =>
-        // A leader that fails after it has appended a write may have replicated it. Sent to the next leader at once, the write would be
-        // applied twice. Once this node has applied a later term, it has seen every entry that could contain the write.
+        // A leader that fails after it has appended a write may have replicated it. If the write were sent to the next leader at once, it
+        // would be applied twice. Once this node has applied a later term, it has seen every entry that could contain the write.
         pending.SentTerm == Term.Zero
         || (HasPassedItsTerm(pending) && !pending.MayBeSkipped);
 
@@ -571,7 +585,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         );
     }
 
-    /// <summary>Operations and commits follow nothing, because earlier writes may wait for them.</summary>
+    /// <summary>Operations and commits have no predecessor, because earlier writes may be waiting for them.</summary>
     private long PredecessorOf(Pending pending, Term term) =>
         pending.Command.IsPlain ? DetachedBefore(pending).FirstOrDefault(earlier => MayGoTo(earlier, term))?.Command.Id.Sequence ?? 0 : 0;
 
@@ -691,8 +705,9 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     }
 
     /// <summary>
-    /// A write is in the log, or may be. If earlier detached writes are not, the leader has rejected them, and its answer is on the way or
-    /// lost. Another leader would execute them too late. The caller holds the lock.
+    /// Marks the detached writes before this write as overtaken, because this write is in the log, or may be. If they are not in the log,
+    /// the leader has rejected them, and its answer is either on the way or lost. Another leader would execute them out of order. The
+    /// caller holds the lock.
     /// </summary>
     private void Overtake(Pending pending)
     {
@@ -718,7 +733,9 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
                 + "It was not executed; send it again, to this or another node."
         );
 
-    /// <summary>A write with a key may not have failed: it is not in the log either if an earlier attempt was executed.</summary>
+    /// <summary>
+    /// A write with an idempotency key may have succeeded: it is also absent from the log if an earlier attempt was executed.
+    /// </summary>
     private static Failure Overtaken(Pending pending) =>
         pending.Command.IdempotencyKey is not null
             ? Unknown(pending)
@@ -760,7 +777,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         public SortedSet<long> Detached { get; } = [];
 
         /// <summary>
-        /// Those that were not sent to the current leader yet, because too many bytes are in transit, or the lane is slow.
+        /// The writes that were not sent to the current leader yet, because too many bytes are in transit, or the lane is slow.
         /// </summary>
         public SortedSet<long> HeldBack { get; } = [];
 
@@ -790,7 +807,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         /// <summary>Its bytes if an attempt was sent to the current leader; otherwise 0.</summary>
         public long ForwardedBytes { get; set; }
 
-        /// <summary>The last entry of its lane that was committed when its time was over; null until then.</summary>
+        /// <summary>The last entry of its lane that was committed when its deadline passed; null until then.</summary>
         public LogIndex? DecidedBy { get; set; }
 
         public ActivityContext Trace { get; } = trace;

@@ -16,7 +16,7 @@ internal sealed record QueuedWrite(
     ActivityContext Trace = default
 )
 {
-    /// <summary>If this is not a write but a place in the queue, the write lock that is granted there; otherwise null.</summary>
+    /// <summary>If this item only reserves a place in the queue for a lock request, the requested write lock; otherwise null.</summary>
     public TableLock? LockRequester { get; init; }
 
     /// <summary>Whether it is a commit that must be in the same entry as the one before it.</summary>
@@ -34,6 +34,8 @@ internal sealed record QueuedWrite(
     /// <summary>Whether it took too long to share a batch, so that the writes behind it must stay in the queue.</summary>
     public bool RunsAlone { get; init; }
 
-    /// <summary>Whether its client does not wait. Then it needs no rows, and later writes must not overtake it.</summary>
+    /// <summary>
+    /// Whether its client does not wait for the result. A detached write needs no result rows, and later writes must not overtake it.
+    /// </summary>
     public bool IsDetached { get; init; }
 }

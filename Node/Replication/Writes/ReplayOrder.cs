@@ -5,12 +5,13 @@ namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
 /// Limits the disk space that entries take while an earlier one of another lane is not applied (ADR 40). The leader has only checked that
-/// they fit in the order of the log. Otherwise, a later entry could take the room of an earlier one, which would then wait for ever, and
-/// with it the drop that follows it. Thread safe.
+/// they fit in the order of the log. Otherwise, a later entry could take the room of an earlier one, which would then wait forever, and so
+/// would a drop that follows it. Thread safe.
 /// </summary>
 internal sealed class ReplayOrder(DiskAccount disk, ReplicaPosition position)
 {
-    // By how much the entries that are applied ahead of earlier ones have made databases grow. Also the lock for itself and the sum.
+    // How much the databases have grown because of each entry that was applied ahead of earlier ones. This object is also the lock that
+    // guards itself and the sum.
     private readonly PriorityQueue<long, long> _growthByIndex = new();
     private long _aheadBytes;
 
@@ -22,7 +23,8 @@ internal sealed class ReplayOrder(DiskAccount disk, ReplicaPosition position)
             return null;
         }
 
-        // Half a reserve is sure to be spare. On a large disk, an eighth keeps a long write from delaying other databases.
+        // Half of the reserve is always safe to use. On a large disk, allowing an eighth of the free space keeps a long write from delaying
+        // other databases.
         var room = disk.Room;
         return new(room.Owner, Math.Max(room.ReserveBytes / 2, room.FreeBytes / 8) - AheadBytes(), ReserveBytes: 0);
     }

@@ -37,8 +37,8 @@ internal sealed class SnapshotInstaller(
 
         try
         {
-            // If this node has the entry at which the new log would begin, the others may count on its files for that entry. It then needs
-            // no snapshot either, because no log begins later.
+            // If this node has the entry at which the new log would begin, the other nodes may rely on its files to hold that entry. In
+            // that case it does not need a snapshot either, because no node's log begins later.
             (LogIndex, Term)? lacking = hasFiles ? SnapshotEntries.ReadBase(snapshot.EntriesPath, snapshot) : null;
             isNeeded = isNeeded && runtime.Wait(raft.MayInstallAsync(snapshot, lacking), stopped);
         }

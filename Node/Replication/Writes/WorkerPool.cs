@@ -20,7 +20,7 @@ internal sealed class Worker(Action wake)
     /// <summary>While it sleeps for a pacer, the timestamp at which it wakes up; otherwise <see cref="long.MaxValue"/>.</summary>
     public long WakesAt { get; set; }
 
-    /// <summary>Cancelled if the result of its step would be void. The worker then rolls back what it has executed.</summary>
+    /// <summary>Cancelled if the result of its step would be discarded. The worker then rolls back what it has executed.</summary>
     public CancellationToken Interruption => _interruption.Token;
 
     /// <summary>Whether its interrupted writes must fail instead of being executed again. Set before the interruption.</summary>
@@ -56,7 +56,7 @@ internal sealed class WorkerPool(int parallelMax, Action start, TimeProvider tim
     /// <summary>With this many long steps at once, other lanes wait. Each step can use the memory of a statement.</summary>
     public const int CountMax = 64;
 
-    /// <summary>A step is short for this long: the time limit of a batch, and some more.</summary>
+    /// <summary>A step counts as short for this long, which is the time limit of a batch plus a margin.</summary>
     public static readonly TimeSpan ShortStep = TimeSpan.FromMilliseconds(15);
 
     /// <summary>Additional workers end after this time without a step.</summary>
@@ -64,7 +64,7 @@ internal sealed class WorkerPool(int parallelMax, Action start, TimeProvider tim
 
     private readonly List<Worker> _running = [];
 
-    // The last one fell asleep last, and is woken first, because its caches are warm.
+    // The worker that fell asleep most recently is at the end. It is woken first, because its caches are warm.
     private readonly List<Worker> _sleeping = [];
 
     /// <summary>The number of workers that were started and have not ended.</summary>
@@ -82,7 +82,7 @@ internal sealed class WorkerPool(int parallelMax, Action start, TimeProvider tim
     /// <summary>How long a worker's step has taken so far.</summary>
     public TimeSpan DurationOf(Worker worker) => time.GetElapsedTime(worker.BegunAt!.Value);
 
-    /// <summary>A worker asks for a step, after one or after a sleep.</summary>
+    /// <summary>Notes that a worker asks for its next step, after finishing a step or waking up.</summary>
     public void Return(Worker worker)
     {
         IsWaking &= worker.Step is not null;
@@ -98,7 +98,7 @@ internal sealed class WorkerPool(int parallelMax, Action start, TimeProvider tim
         _running.Add(worker);
     }
 
-    /// <summary>The sleep or the end of a worker for which there is no step.</summary>
+    /// <summary>Decides whether a worker that has nothing to do sleeps or exits.</summary>
     /// <param name="worker">The worker.</param>
     /// <param name="dueIn">When a pacer's delay ends; null if there is none.</param>
     /// <param name="isStopping">Whether the node stops.</param>
@@ -150,7 +150,8 @@ internal sealed class WorkerPool(int parallelMax, Action start, TimeProvider tim
     private bool HasShortSteps(int count) => _running.Count >= count && _running.Count(w => DurationOf(w) < ShortStep) >= count;
 
     /// <summary>
-    /// Whether no worker is needed for the end of a delay, because one wakes up by then, give or take the clock's readings.
+    /// Whether a sleeping worker already wakes up by the end of a delay, so that no other is needed. Allows for small differences between
+    /// clock readings.
     /// </summary>
     private bool IsCovered(TimeSpan? dueIn) =>
         dueIn is not { } delay

@@ -13,7 +13,7 @@ namespace DistDb.Node.Replication.Writes;
 /// <summary>Decides at the leader whether a write may run, and with which rights. Thread safe.</summary>
 /// <param name="applied">The state as of the last applied entry.</param>
 /// <param name="damage">What happens to damaged databases.</param>
-/// <param name="disks">Knows how much a majority has room for.</param>
+/// <param name="disks">Knows how much disk space a majority of the nodes has left.</param>
 /// <param name="archive">Null if this node does not archive its log.</param>
 internal sealed class WriteAdmission(
     NodeId self,
@@ -27,7 +27,7 @@ internal sealed class WriteAdmission(
     EntryClock clock
 )
 {
-    /// <summary>A node that has not responded for this long, many heartbeats, cannot become the master.</summary>
+    /// <summary>A node that has not responded for this long, which is many heartbeats, cannot become the master.</summary>
     private static readonly TimeSpan _candidateSilenceMax = TimeSpan.FromSeconds(2);
 
     private readonly Func<DiskRoom?> _followerRoom = () => disks.FollowerRoom;
@@ -94,7 +94,8 @@ internal sealed class WriteAdmission(
         };
 
     /// <summary>
-    /// Whether a token has ended, or the master has changed, while a write ran that depends on it. Executed again, it fails at once.
+    /// Whether a token became invalid or the master changed while a write that depends on it was running. Such a write fails at once when
+    /// it is executed again.
     /// </summary>
     public bool HasLostRights(BatchRun run) =>
         applied.Rules is var rules
@@ -109,8 +110,9 @@ internal sealed class WriteAdmission(
             );
 
     /// <summary>
-    /// Whether a repair could take away the only file that has the acknowledged result of a write after its comparison. The leader's own
-    /// file has all such results, unless it is marked or missing. Writes then wait anyway, so the next comparison includes them all.
+    /// Whether a repair could discard the only file that contains the acknowledged result of a write made after the repair's comparison.
+    /// The leader's own file contains all such results, unless it is marked or missing. In that case writes have to wait anyway, so the
+    /// next comparison includes them all.
     /// </summary>
     private bool MayLoseLaterWrite(RepairOperation repair) =>
         VerdictOperation.IsOfClients(repair.Name)

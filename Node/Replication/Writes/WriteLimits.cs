@@ -6,7 +6,9 @@ namespace DistDb.Node.Replication.Writes;
 /// Limits the number and the size of waiting writes, with a share for each token (<see cref="SharedLimit"/>). Operations are not counted:
 /// they are small, and all writes may depend on one of them. Not thread safe.
 /// </summary>
-/// <param name="bytesMax">Maximum bytes. A single write may be larger. That of a token counts as at most half.</param>
+/// <param name="bytesMax">
+/// Maximum bytes. A single write may be larger. A write that uses a token counts as at most half of this limit.
+/// </param>
 internal sealed class WriteLimits(long countMax, long bytesMax)
 {
     private readonly Dictionary<string, (long Count, long Bytes)> _shares = [];

@@ -9,9 +9,11 @@ namespace DistDb.Node.Replication.Writes;
 /// <summary>
 /// The writes that the leader has received and not executed yet, and the interactive transactions that wait for the write lock. Empty at
 /// other nodes. Thread safe.
-/// <para>Each lane has a queue, in order of arrival. A transaction gets the write lock when all earlier writes to its database are
-/// executed. Until it releases the lock, only its commit leaves the queue, together with the commits of its group. So only the members of a
-/// group overtake other transactions and writes. Operations have no order.</para>
+/// <para>
+/// Each lane has a queue, in order of arrival. A transaction gets the write lock when all earlier writes to its database are executed.
+/// Until it releases the lock, only its commit leaves the queue, together with the commits of its group. As a result, only the members of a
+/// group overtake other transactions and writes. Operations may run in any order.
+/// </para>
 /// </summary>
 /// <param name="options">The limits.</param>
 /// <param name="time">The clock.</param>
@@ -46,8 +48,10 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
     }
 
     /// <summary>What waits in a lane.</summary>
-    /// <returns>The number of writes and lock requests; whether <see cref="Take"/> would take one; whether <see cref="GrantLock"/> would
-    /// grant one; whether there are transactions.</returns>
+    /// <returns>
+    /// The number of writes and lock requests; whether <see cref="Take"/> would take a write; whether <see cref="GrantLock"/> would grant a
+    /// lock; and whether the lane has transactions.
+    /// </returns>
     public (int Count, bool IsReady, bool IsLockRequestNext, bool HasTransactions) LoadOf(string name)
     {
         lock (_lock)
@@ -114,7 +118,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
 
             if (_early.Contains(write.Command.Id.Node))
             {
-                // If one of these is rejected, its repetition gets the error.
+                // If one of these is rejected, its retry gets the error.
                 _early.Release(write.Command.Id.Node, write.Command.Database, early => TryAdd(early, out _));
             }
 
@@ -181,7 +185,8 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
     }
 
     /// <summary>
-    /// Queues a request for the write lock, unless this node no longer leads its term. A resumed one overtakes all others.
+    /// Queues a request for the write lock, unless this node no longer leads its term. A request to resume a lock goes to the front of the
+    /// queue.
     /// </summary>
     public void RequestLock(TableLock wanted, Term term)
     {
@@ -270,7 +275,8 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             // A member of a group would fail in a later batch. Its node limits the size of the group.
             bool MayJoin(QueuedWrite next) => !(next.RunsAlone || taken[0].RunsAlone) && (next.IsSuccessor || HasRoomFor(next));
 
-            // The open member of a group continues after its entry, which must therefore have no other client's write.
+            // A group member that keeps the lock continues its transaction after this entry, so the entry must not contain another client's
+            // write.
             bool HasRoomFor(QueuedWrite next) =>
                 taken[^1].Command.Commit is not { KeepsLock: true }
                 && taken.Count < options.BatchWritesMax
@@ -308,7 +314,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         ];
     }
 
-    /// <summary>The id of the transaction or write that has a database now; null if there is none.</summary>
+    /// <summary>The id of the transaction or write that currently holds a database's write lock; null if there is none.</summary>
     public string? BlockerOf(string name)
     {
         lock (_lock)
@@ -317,7 +323,10 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         }
     }
 
-    /// <summary>The databases in which something has waited this long. A transaction remains the cause after that has timed out.</summary>
+    /// <summary>
+    /// The databases in which a write or lock request has waited at least this long. A transaction is still reported as the cause after the
+    /// waiting write has timed out.
+    /// </summary>
     public List<BlockedWrites> FindBlocked(TimeSpan wait)
     {
         lock (_lock)
@@ -408,7 +417,8 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
     }
 
     /// <summary>
-    /// Rejects the writes that have timed out or were cancelled. This depends on no data, so it needs no confirmation of the leader.
+    /// Rejects the writes that have timed out or were cancelled. This depends on no data, so the leadership does not have to be confirmed
+    /// first.
     /// </summary>
     /// <param name="explain">Returns the error for a write; also gets the result of <see cref="BlockerOf"/>.</param>
     /// <returns>The answers to send.</returns>
@@ -471,7 +481,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         }
     }
 
-    /// <summary>A write of a batch was already applied earlier.</summary>
+    /// <summary>Forgets a write of a batch that turned out to be applied already.</summary>
     public void Forget(WriteId id, Term term)
     {
         lock (_lock)

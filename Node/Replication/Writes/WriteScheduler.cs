@@ -32,7 +32,7 @@ internal sealed class WriteScheduler
     /// <summary>Time between the steps of a compaction, so that they use at most a tenth of their lane's time.</summary>
     private static readonly TimeSpan _compactionPause = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>An entry that takes this long to replay could use up the time for which clients wait after their limit.</summary>
+    /// <summary>An entry that takes this long to replay could use up the time for which clients wait beyond their time limit.</summary>
     private static readonly TimeSpan _slowReplay = TimeSpan.FromMilliseconds(500);
 
     /// <summary>A postponed entry is tried again after this time, because the disk may have more room by then.</summary>
@@ -57,12 +57,13 @@ internal sealed class WriteScheduler
     private bool _hasContent;
     private bool _isStopping;
 
-    // The entry up to which the query history is due, and when that is raised next.
+    // The entry up to which the query history must be recorded, and when that index is next advanced.
     private LogIndex _historyDue;
     private Deadline _historyAt;
     private bool _isHistoryStopped;
 
-    // This leader's proposals that were discarded. Until the log has decided about them, it cannot know the content of their lanes.
+    // This leader's proposals that were discarded. Until it is known whether they were committed, the leader cannot know the content of
+    // their lanes.
     private readonly List<OpenEntry> _discarded = [];
 
     // The entries whose clients the current event answers, once it has released the lock.
@@ -143,7 +144,10 @@ internal sealed class WriteScheduler
         }
     }
 
-    /// <summary>Whether this node leads, and knows all committed tokens. A new leader could take a new token for a revoked one.</summary>
+    /// <summary>
+    /// Whether this node is the leader and knows all committed tokens. Until it does, a new leader could mistake a new token for a revoked
+    /// one.
+    /// </summary>
     public bool MayAuthorize
     {
         get
@@ -161,13 +165,13 @@ internal sealed class WriteScheduler
     /// <summary>Whether a snapshot of the cluster's file waits for the lanes.</summary>
     private bool IsInstalling => _snapshot is { IsOfCluster: true };
 
-    /// <summary>Whether this node leads, and knows all entries that precede its next proposal and are not its own.</summary>
+    /// <summary>Whether this node is the leader, and knows every entry of other leaders that precedes its next proposal.</summary>
     private bool MayPropose =>
         _leadership is { IsLeader: true, IsTransferring: false }
         && _lanes.Dispatched >= LogIndex.Max(_leadership.TermStart, _committed)
         && _discarded.Count == 0;
 
-    /// <summary>Another node leads, or this one does. Writes that were sent to it in an earlier term are dropped.</summary>
+    /// <summary>Reports a change of leadership. Writes that were sent to this node in an earlier term are dropped.</summary>
     public void LeadershipChanged(Leadership leadership)
     {
         _queue.Lead(leadership.IsLeader ? leadership.Term : null);
@@ -204,7 +208,9 @@ internal sealed class WriteScheduler
         _lanes.Hurry(lane);
     }
 
-    /// <summary>The trial of an operation has succeeded, so the long write that it waits for is aborted.</summary>
+    /// <summary>
+    /// Reports that the trial run of an operation succeeded, which aborts the long write that the operation is waiting for.
+    /// </summary>
     public void Approved(Operation operation)
     {
         using var held = Enter();
@@ -287,7 +293,9 @@ internal sealed class WriteScheduler
         }
     }
 
-    /// <summary>Discards a bad file as soon as possible; with the cluster's, all of them. Ignored while there are none.</summary>
+    /// <summary>
+    /// Discards a bad file as soon as possible. If it is the cluster's file, all files are discarded. Ignored while the node has no files.
+    /// </summary>
     public void Repair(RepairRequest request)
     {
         using var held = Enter();
@@ -305,8 +313,8 @@ internal sealed class WriteScheduler
         }
     }
 
-    /// <summary>Has databases release their unused space soon, even if they were not changed.</summary>
-    /// <param name="isUrgent">Whether a client waits for it, so that it does not wait for the delay after a change.</param>
+    /// <summary>Makes databases release their unused space soon, even if they were not changed.</summary>
+    /// <param name="isUrgent">Whether a client is waiting. If so, the usual delay after a change is skipped.</param>
     public void Compact(IEnumerable<string> databases, bool isUrgent = false)
     {
         using var held = Enter();
@@ -327,8 +335,8 @@ internal sealed class WriteScheduler
     }
 
     /// <summary>
-    /// If all entries up to one have reached their lanes, makes the reads of each database wait for them, and returns true. The node can
-    /// then serve the databases that have applied theirs.
+    /// If all entries up to this index have been dispatched to their lanes, makes the reads of each database wait for them, and returns
+    /// true. The node can then serve each database that has applied its own entries.
     /// </summary>
     public bool TryRequire(LogIndex index)
     {
@@ -344,7 +352,9 @@ internal sealed class WriteScheduler
         }
     }
 
-    /// <summary>Notes a read, and returns what it must wait for in order to see what it would without a <see cref="Deferral"/>.</summary>
+    /// <summary>
+    /// Notes a read, and returns the entry that the read must wait for, so that a <see cref="Deferral"/> does not change what it sees.
+    /// </summary>
     /// <param name="name">The database that is read; null for all.</param>
     /// <returns>The entry, and until when to wait for it; null if there is none.</returns>
     public (LogIndex Index, Deadline Deadline)? FindDeferred(string? name)
@@ -358,7 +368,10 @@ internal sealed class WriteScheduler
         }
     }
 
-    /// <summary>Calls a quick function with the last entry that any lane may have applied, and keeps all lanes from a later one.</summary>
+    /// <summary>
+    /// Calls a function with the last entry that any lane may have applied. No lane can apply a later entry during the call, so the
+    /// function must return quickly.
+    /// </summary>
     /// <returns>Its result; null if the files are missing or being replaced.</returns>
     public T? AtDispatched<T>(Func<LogIndex, T?> function)
         where T : class
@@ -395,7 +408,7 @@ internal sealed class WriteScheduler
             _lanes.Retire();
             foreach (var lane in _lanes.All)
             {
-                // A compaction waits for deferred entries, or none would wait longer than its delay.
+                // A compaction waits for deferred entries. Otherwise no entry could be deferred for longer than the compaction delay.
                 if (lane.Deferral?.IsDue ?? lane.CompactAt is { HasPassed: true })
                 {
                     _lanes.Touch(lane);
@@ -421,7 +434,7 @@ internal sealed class WriteScheduler
 
     /// <summary>The error for a write that has timed out before its execution.</summary>
     /// <param name="write">The write.</param>
-    /// <param name="blocker">The id of the transaction or write that has its database, or null.</param>
+    /// <param name="blocker">The id of the transaction or write that holds the write lock of its database, or null.</param>
     public Failure TimedOut(WriteCommand write, string? blocker)
     {
         if (!TakesWrites(write.Lane))
@@ -453,7 +466,7 @@ internal sealed class WriteScheduler
         );
     }
 
-    /// <summary>A worker's next step. Its last one must be complete.</summary>
+    /// <summary>Returns a worker's next step. Its previous step must be complete.</summary>
     public WriteStep Next(Worker worker)
     {
         using var held = Enter();
@@ -479,7 +492,9 @@ internal sealed class WriteScheduler
         return rest;
     }
 
-    /// <summary>A step has executed an entry. It must not be proposed before this call. May answer its clients.</summary>
+    /// <summary>
+    /// Reports that a step has executed an entry. The entry must not be proposed before this call, which may answer its clients.
+    /// </summary>
     public void Opened(Worker worker, OpenEntry entry)
     {
         using var held = Enter();
@@ -516,10 +531,10 @@ internal sealed class WriteScheduler
     }
 
     /// <summary>
-    /// An entry of a step has another result than recorded, or cannot be applied. The worker has rolled back. The lane applies the entries
-    /// up to that one again, each alone.
+    /// Reports that an entry of a step had a different result than recorded, or cannot be applied. The worker has rolled back. The lane
+    /// then applies the entries up to that entry again, one at a time.
     /// </summary>
-    /// <returns>Whether it is the lane's next entry.</returns>
+    /// <returns>Whether the failed entry is the lane's next entry.</returns>
     public bool Repeat(Worker worker, LogIndex index)
     {
         using var held = Enter();
@@ -530,7 +545,8 @@ internal sealed class WriteScheduler
     }
 
     /// <summary>
-    /// The files are bad. Nothing is executed until <see cref="Restart"/>. The caller has all lanes, and closes the files.
+    /// Discards all open entries, because the files are bad. Nothing is executed until <see cref="Restart"/>. The caller holds all lanes,
+    /// and closes the files.
     /// </summary>
     public void DiscardAll()
     {
@@ -549,7 +565,9 @@ internal sealed class WriteScheduler
         entries.ForEach(PutBack);
     }
 
-    /// <summary>A worker abandons its lane's open entry for a bad file or a bug. If it is committed, the lane gets it again.</summary>
+    /// <summary>
+    /// Abandons the open entry of a worker's lane because of a bad file or a bug. If the entry is committed, the lane executes it again.
+    /// </summary>
     public void Discard(Worker worker)
     {
         OpenEntry? entry;
@@ -574,7 +592,9 @@ internal sealed class WriteScheduler
     /// skipped, <see cref="PendingWrites.Skipped()"/> must precede this.
     /// </summary>
     /// <param name="index">The last entry that all of them have on disk.</param>
-    /// <param name="known">The last entry that any of them has. Reads wait until all have it, because clients may know it.</param>
+    /// <param name="known">
+    /// The last entry that any of the files contains. Reads wait until all files have reached it, because clients may already have seen it.
+    /// </param>
     public void Restart(LogIndex index, LogIndex known)
     {
         using var held = Enter();
@@ -600,8 +620,9 @@ internal sealed class WriteScheduler
     }
 
     /// <summary>
-    /// A lane's next entry has no room ahead of earlier ones (<see cref="ReplayOrder"/>). It waits for them without its worker. Otherwise
-    /// many such lanes would hold all workers, and the earlier entries would get none.
+    /// Postpones a lane's next entry, because the disk has no room to apply it ahead of earlier entries (<see cref="ReplayOrder"/>). The
+    /// lane releases its worker while it waits for them. Otherwise many such lanes would hold all workers, and the earlier entries would
+    /// get none.
     /// </summary>
     public void Postpone(Worker worker)
     {
@@ -731,8 +752,8 @@ internal sealed class WriteScheduler
     }
 
     /// <summary>
-    /// The lanes that must be drained for an operation. A lane that waits at an entry never is if all nodes have the same bug, and neither
-    /// a drop nor the restore of a lost database depends on its content.
+    /// The lanes that must be drained before an operation. A lane that is stopped at an entry is never drained if all nodes have the same
+    /// bug. It is left out for a drop and for the restore of a lost database, because neither depends on the database's content.
     /// </summary>
     private EntryScope WithoutStopped(EntryScope scope, Operation? operation) =>
         ((operation as DropDatabaseOperation)?.Name ?? (operation is LoadDatabaseOperation { IsOfLost: true } load ? load.Name : null))
@@ -908,7 +929,7 @@ internal sealed class WriteScheduler
         return (isReplaced || isAbandoned) && !_isStopping ? new WriteStep.RollBack(open) : null;
     }
 
-    /// <summary>Gives a step its worker and its lanes.</summary>
+    /// <summary>Assigns a step and its lanes to a worker.</summary>
     private void Begin(Worker worker, WriteStep step)
     {
         Invariant.Check(step.Scope is null || IsUnheld(step.Scope), "a lane has at most one worker");
@@ -1038,7 +1059,8 @@ internal sealed class WriteScheduler
 
         if (lane == _lanes.Cluster && open.Batch is not null)
         {
-            // The leader has only tried it, because its effect depends on its index. Now it is replayed as on all other nodes.
+            // The leader only made a trial run, because the entry's effect depends on its index. It now replays the entry like every other
+            // node.
             open.RollBack();
             lane.Open = null;
             return;
@@ -1048,9 +1070,9 @@ internal sealed class WriteScheduler
         // Counted before the answers, because their clients send the next writes at once.
         lane.WaitingCount = open.Batch is null ? 0 : _queue.LoadOf(lane.Name).Count;
 
-        // Clients can be answered before SQLite commits, because the log already has the entry on a majority. That is not so if the commit
-        // itself can still fail, as with a deferred foreign key. The position is noted first: a client's next read must wait for this
-        // entry, or it would miss the client's own write.
+        // Clients can be answered before SQLite commits, because the log already has the entry on a majority. This does not apply if the
+        // commit itself can still fail, as with a deferred foreign key. The position is noted first: a client's next read must wait for
+        // this entry, or it would miss the client's own write.
         if (open.IsFinal && !_isStopping && _health.CanServe(lane.Name))
         {
             open.Acknowledge();
@@ -1115,7 +1137,10 @@ internal sealed class WriteScheduler
 
     private bool IsStopped(Lane lane) => _health.Of(lane.Name).IsStopped;
 
-    /// <summary>Under an alarm, even a marked file takes its writes, to refuse them. Otherwise they would time out.</summary>
+    /// <summary>
+    /// During an alarm, writes are taken from the queue even if the file is marked, so that they can be refused. Otherwise they would time
+    /// out.
+    /// </summary>
     private bool TakesWrites(string lane) =>
         _host.HasAlarm(lane) ? _health.CanRead(lane) : _health.CanServe(lane) && !_host.IsDoubted(lane);
 
@@ -1184,7 +1209,9 @@ internal sealed class WriteScheduler
         return new(this);
     }
 
-    /// <summary>Ends an event: draws its consequences, releases the lock, answers clients, and wakes a worker if one is needed.</summary>
+    /// <summary>
+    /// Ends an event: dispatches committed entries, releases the lock, answers clients, and wakes a worker if one is needed.
+    /// </summary>
     private void Exit()
     {
         Worker? woken = null;

@@ -20,7 +20,9 @@ internal sealed class WriteService(
     ILogger logger
 )
 {
-    /// <summary>Bytes that are reserved for a result before its size is known. Usually the free bytes of a request cover them.</summary>
+    /// <summary>
+    /// Bytes that are reserved for a result before its size is known. A request's free memory allowance usually covers them.
+    /// </summary>
     private const long ResultBytesExpected = 16 << 10;
 
     /// <summary>
@@ -37,7 +39,7 @@ internal sealed class WriteService(
         MemoryReservation? memory,
         CancellationToken cancellationToken
     ) =>
-        // Without its client, a long write is not begun again after a change of the leader. So an operator can end it.
+        // If its client has disconnected, a long write is not restarted after a leader change. This lets an operator stop it for good.
         ReplicateAsync(
             write,
             timeout,
@@ -140,19 +142,19 @@ internal sealed class WriteService(
 
         if (result is WriteResult.NotDone { Failure.Code: FailureCode.NotMaster } && topology.Master == topology.Self)
         {
-            // This node may have missed a change of the master. It must catch up before it names the master.
+            // This node may have missed a change of the master. It must catch up before it tells the client which node is the master.
             await barrier.CatchUpAsync(DatabaseName.Cluster, deadline, cancellationToken);
         }
 
         return Conclude(write, known, result, started);
     }
 
-    /// <summary>Records the result of a write, and returns it as its client gets it.</summary>
+    /// <summary>Records the result of a write, and returns it in the form that is sent to its client.</summary>
     private WriteResult Conclude(WriteCommand write, DatabaseId? known, WriteResult result, long started)
     {
         if (write.IdempotencyKey is not null && result is WriteResult.NotDone { Failure: { Code: FailureCode.DiskFull } full })
         {
-            // The node may have had no room to look the id up. A client that then chose a new one would write twice.
+            // The node may have had no room to look the id up. A client that then retried with a new id would apply the write twice.
             const string Advice = "If this id was sent before, that attempt may have been executed; keep the id when you try again.";
             result = new WriteResult.NotDone(full with { Detail = $"{full.Detail} {Advice}" });
         }

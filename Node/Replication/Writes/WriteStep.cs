@@ -11,7 +11,10 @@ internal abstract record WriteStep(EntryScope? Scope)
     /// <summary>As the leader, execute a lane's waiting writes, or one operation. This may open and propose an entry.</summary>
     public sealed record Execute(EntryScope Scope, Term Term, WriteId? Operation = null) : WriteStep(Scope)
     {
-        /// <summary>Whether to propose nothing: a successful operation is put back, and <see cref="WriteScheduler.Approved"/>.</summary>
+        /// <summary>
+        /// Whether this is a trial run that proposes nothing. A successful operation is put back in the queue, and reported with
+        /// <see cref="WriteScheduler.Approved"/>.
+        /// </summary>
         public bool IsTrial { get; init; }
     }
 
@@ -43,7 +46,7 @@ internal abstract record WriteStep(EntryScope? Scope)
     /// <summary>Roll back the transaction of an entry that is no longer open.</summary>
     public sealed record RollBack(OpenEntry Entry) : WriteStep(new EntryScope(Entry.Scope.Lane));
 
-    /// <summary>Call <see cref="WriteScheduler.DiscardAll"/>, and move all files away, because the cluster's is bad.</summary>
+    /// <summary>Call <see cref="WriteScheduler.DiscardAll"/>, and move all files aside, because the cluster's file is bad.</summary>
     public sealed record Repair(RepairRequest Request) : WriteStep(EntryScope.All);
 
     /// <summary>Call <see cref="WriteScheduler.Discard(Worker)"/>, and move the bad file of a database away.</summary>
@@ -68,7 +71,7 @@ internal abstract record WriteStep(EntryScope? Scope)
         public bool IsIdle { get; init; }
     }
 
-    /// <summary>Sync a file for a checkpoint. If its lane is busy, the step does not have it.</summary>
+    /// <summary>Sync a file for a checkpoint. If its lane is busy, the step runs without holding the lane.</summary>
     public sealed record Sync(string Name, bool HasLane) : WriteStep(HasLane ? new EntryScope(Name) : null);
 
     /// <summary>Record that all files have an entry on disk, and let the log be truncated.</summary>

@@ -52,8 +52,8 @@ internal sealed class WriteSteps(
     }
 
     /// <summary>
-    /// Whether a node survives a bug in a step. It does not in the cluster's lane, on which all databases depend, nor while it moves or
-    /// syncs files, nor once the scheduler has an entry as applied. Batches and copies contain their bugs themselves.
+    /// Whether the node can survive a bug in a step. It cannot if the step is in the cluster's lane, on which all databases depend, if the
+    /// step moves or syncs files, or if the scheduler has already recorded the entry as applied. Batches and copies handle their own bugs.
     /// </summary>
     private static bool IsContainable(WriteStep step, Exception error) =>
         InternalErrors.IsBug(error)
@@ -67,8 +67,9 @@ internal sealed class WriteSteps(
         };
 
     /// <summary>
-    /// Whether a database keeps its file although a step has met a wrong checksum. A lane that cannot apply a committed entry needs a copy,
-    /// so it gives up the file. The only node of a cluster stops that lane instead, as after a bug, and continues with the others.
+    /// Whether a database keeps its file although a step has found a wrong checksum. A lane that cannot apply a committed entry needs a
+    /// copy, so it gives up the file. In a single-node cluster, the node stops that lane instead, as it does after a bug, and continues
+    /// with the other lanes.
     /// </summary>
     private bool KeepsFile(WriteStep step, Exception error) =>
         error is StorageFailedException { IsOfChecksum: true, Path: var path }

@@ -64,7 +64,7 @@ internal sealed class WriteWorkers(
             // Steps that can be refused or repeated have their own scopes. The others, such as a commit, can only wait.
             using var scope = new DiskScope(DiskUse.Essential) { Waits = true };
 
-            // Only now, so that an error while the log is read stops the node like any other.
+            // This happens inside the try block, so that an error while reading the log stops the node like any other error.
             scheduler.Committed(raft.CommitIndex);
             while (scheduler.Next(worker) is var step and not WriteStep.Stop)
             {
@@ -81,8 +81,9 @@ internal sealed class WriteWorkers(
         }
         catch (Exception e)
         {
-            // It keeps its lanes, so no other worker uses their files. If the node's stop has ended a wait for room, that is no failure,
-            // because the log has the entries. Any other refusal is one, or the node would exit without a word.
+            // The failed worker keeps its lanes, so that no other worker uses their files. If stopping the node interrupted a wait for disk
+            // space, that is not a failure, because the entries are in the log. Any other refusal is a failure, or the node would exit
+            // without reporting why.
             var wasWaiting = !disk.AllowsWaits && DiskFullException.Find(e) is not null;
             Interlocked.CompareExchange(ref _failure, wasWaiting ? null : e, null);
             Stop();
