@@ -27,7 +27,7 @@ internal sealed unsafe class Connection : IDisposable
     private const int StatusDeferredForeignKeys = 10;
     private const int StatusCacheSpill = 12;
 
-    /// <summary>A writer has the file, its write-ahead log, and that log's index, which all connections to the file share.</summary>
+    /// <summary>A writer opens the file, its write-ahead log, and that log's index, which all connections to the file share.</summary>
     internal const int WriterHandleCount = 3;
 
     /// <summary>The operating system's EMFILE.</summary>
@@ -129,7 +129,8 @@ internal sealed unsafe class Connection : IDisposable
             {
                 if (new FileInfo(path) is not { Exists: true, Length: > 0 })
                 {
-                    // Both are possible only in a new file. The second lets it return free pages to the operating system.
+                    // Reserved bytes and auto_vacuum can be set only in a new file. auto_vacuum lets the file return free pages to the
+                    // operating system.
                     const int ReserveBytes = 38;
                     var reservedBytes = PageChecksum.Bytes;
                     _ = Sqlite.sqlite3_file_control(_handle, null, ReserveBytes, &reservedBytes);
@@ -217,7 +218,10 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>Set when a client creates a temporary table, until <see cref="DeleteTemporaryFile"/>.</summary>
     public bool HasUsedTemporaryTables { get; set; }
 
-    /// <summary>Set by a damaged page until <see cref="ForgetSchema"/>, because SQLite keeps a schema without its statistics.</summary>
+    /// <summary>
+    /// Set when a damaged page is found, and cleared by <see cref="ForgetSchema"/>, because SQLite may then keep a schema without its
+    /// statistics.
+    /// </summary>
     public bool MayLackStatistics { get; private set; }
 
     /// <summary>On a writer: the pages in the write-ahead log after the last commit. SQLite does no checkpoints by itself.</summary>
@@ -381,7 +385,7 @@ internal sealed unsafe class Connection : IDisposable
     {
         if (_hadLongError)
         {
-            // SQLite keeps the buffer of its longest message, until that of a syntax error replaces it.
+            // SQLite keeps the buffer of its longest message, until the message of a syntax error replaces it.
             _hadLongError = false;
             var invalid = "!"u8;
             fixed (byte* text = invalid)
@@ -400,8 +404,8 @@ internal sealed unsafe class Connection : IDisposable
         error?.Throw();
     }
 
-    /// <summary>Throws if the last statement has met a damaged page, whatever result SQLite has made of that.</summary>
-    /// <exception cref="StorageFailedException">It has.</exception>
+    /// <summary>Throws if the last statement has read a damaged page, regardless of the result that SQLite reported.</summary>
+    /// <exception cref="StorageFailedException">The statement has read a damaged page.</exception>
     public void ThrowIfChecksumWasWrong()
     {
         if (TakeWrongChecksum())
@@ -410,7 +414,7 @@ internal sealed unsafe class Connection : IDisposable
         }
     }
 
-    /// <summary>Whether a statement has met a damaged page since the last call.</summary>
+    /// <summary>Whether a statement has read a damaged page since the last call.</summary>
     public bool TakeWrongChecksum()
     {
         var wasWrong = _file != 0 && CountedVfs.TakeWrongChecksum(_file);
@@ -514,7 +518,7 @@ internal sealed unsafe class Connection : IDisposable
         int frames,
             checkpointed;
 
-        // It must not wait for room: the pages are safe in the log, and the lane may be needed to drop this database.
+        // A checkpoint must not wait for disk space: the pages are safe in the log, and the lane may be needed to drop this database.
         using var scope = new DiskScope(DiskUse.Log);
         _ = Sqlite.sqlite3_busy_timeout(_handle, truncateWithinMs ?? BusyTimeoutMs);
         var code = Sqlite.sqlite3_wal_checkpoint_v2(_handle, null, truncateWithinMs is null ? Passive : Truncate, &frames, &checkpointed);
@@ -552,7 +556,7 @@ internal sealed unsafe class Connection : IDisposable
     public void OverwriteFreedPages(bool isOn) => RunInternal(isOn ? "PRAGMA secure_delete = ON" : "PRAGMA secure_delete = FAST");
 
     /// <summary>
-    /// Has SQLite read the schema from the file again. After DDL, ANALYZE or their rollback, its copy in memory may differ from the file,
+    /// Makes SQLite read the schema from the file again. After DDL, ANALYZE or their rollback, its copy in memory may differ from the file,
     /// which can change the plan and the row order of later statements.
     /// </summary>
     public void ForgetSchema()
@@ -695,7 +699,9 @@ internal sealed unsafe class Connection : IDisposable
             && (FindQueryError("PRAGMA temp_store = FILE") ?? FindQueryError("PRAGMA temp_store = DEFAULT")) is not null;
     }
 
-    /// <summary>Sets whether a name in double quotes that is not a column is a text, as in SQLite by default.</summary>
+    /// <summary>
+    /// Sets whether a name in double quotes that is not a column is treated as a string literal, as in SQLite by default.
+    /// </summary>
     public void AllowQuotedTexts(bool isOn) => Configure(SqliteConfig.QuotedTexts, isOn ? 1 : 0);
 
     /// <summary>Compiles an internal statement without executing it.</summary>

@@ -14,10 +14,10 @@ namespace DistDb.Node.Database;
 /// The open databases. Files are opened when needed, and closed when too many are open; a <see cref="DatabaseLease"/> prevents that.
 /// Thread safe. Opening or closing one file delays no user of another.
 /// </summary>
-/// <param name="folder">The folder of the files. Nothing is opened yet.</param>
+/// <param name="folder">The directory of the files. Nothing is opened yet.</param>
 internal sealed class DatabaseCache(string folder, DatabaseOptions options, DatabaseList list)
 {
-    /// <summary>The most databases to close at once, because a request or a lane waits for it.</summary>
+    /// <summary>The maximum number of databases that one call closes, because a request or a lane is waiting for that call.</summary>
     private const int ClosedAtOnce = 8;
 
     /// <summary>How many databases are closed or give up their cache before their memory is returned to the operating system.</summary>
@@ -51,7 +51,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         Write,
     }
 
-    /// <summary>The folder of the files.</summary>
+    /// <summary>The directory of the files.</summary>
     public string Folder { get; } = folder;
 
     /// <summary>
@@ -60,7 +60,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     /// </summary>
     public Lock RenameLock { get; } = new();
 
-    /// <summary>The marks of the files. Opening a file reads its mark, and deleting or moving it forgets that.</summary>
+    /// <summary>The marks of the files. Opening a file reads its mark, and deleting or moving it forgets the mark.</summary>
     public MarkedFiles Marks { get; } = new(folder);
 
     /// <summary>Settings, with the SQLite that the files are opened with.</summary>
@@ -137,8 +137,9 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     }
 
     /// <summary>
-    /// Keeps a database open for a sync; null if this process has left no write-ahead log of it. A closed one is opened, because the
-    /// operating system may forget a failed write of a closed file. Its log then ends early, which only an opening can notice.
+    /// Keeps a database open for a sync. Returns null if this process has left no write-ahead log for it. A closed database is opened,
+    /// because the operating system may forget a failed write to a closed file. The write-ahead log then ends early, which can only be
+    /// detected by opening the database.
     /// </summary>
     /// <returns>Also null if it is being dropped, or cannot be opened for a reason that says nothing about its log. Such a file must not
     /// stop the node while no client needs it.</returns>
@@ -170,8 +171,8 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     /// <inheritdoc cref="DatabaseSet.LeaseAsync"/>
     public async Task<DatabaseLease?> LeaseAsync(string name, CancellationToken cancellationToken)
     {
-        // Each query may add a connection with two files. If queries left the closing to the lanes, a report over all tenants
-        // would open files faster than those close them, and use up the file handles.
+        // Each query may add a connection with two files. If queries left the closing to the lanes, a report over all tenants would open
+        // files faster than the lanes close them, and use up the file handles.
         CloseExcess();
         DatabaseLease? lease;
         while (TryLease(name, Purpose.Query, out lease) is { } change)
@@ -325,9 +326,9 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         }
     }
 
-    /// <summary>Closes a database whose file is bad, and moves or deletes that. Running queries are repeated.</summary>
+    /// <summary>Closes a database whose file is bad, and moves or deletes the file. Running queries are repeated.</summary>
     /// <param name="name">The database. Its file need not exist.</param>
-    /// <param name="quarantine">The folder for the file; null to delete it.</param>
+    /// <param name="quarantine">The directory for the file; null to delete it.</param>
     /// <exception cref="IOException">A file cannot be moved.</exception>
     public void Remove(string name, string? quarantine)
     {
@@ -341,7 +342,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
                 DatabaseFile.MoveTo(PathOf(name), quarantine);
             }
 
-            // A new node has none of its thousands of files, and must not sync the folder for each.
+            // A new node has none of its thousands of files, and must not sync the directory for each.
             if (DatabaseFile.HasAnyPart(PathOf(name)))
             {
                 DatabaseFile.Delete(PathOf(name));
@@ -414,7 +415,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
 
     /// <summary>
     /// Notes that a database was closed, or has given up its cache. glibc has several heaps, and reuses free memory only within one. The
-    /// next database may be used by a thread with another heap, so in time each heap would be large enough for all open databases.
+    /// next database may be used by a thread with another heap, so over time each heap would grow large enough for all open databases.
     /// </summary>
     public void NoteFreed()
     {
@@ -623,8 +624,8 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     }
 
     /// <summary>
-    /// Whether another program has copied a closed file's write-ahead log into it, as sqlite3 does when it ends, even after a read. Its own
-    /// writes would have wrong checksums. The log must be gone, because it could make an older copy look current.
+    /// Whether another program has copied a closed file's write-ahead log into it, as the sqlite3 shell does when it exits, even if it only
+    /// read. Any writes by that program would have wrong checksums. The log must be gone, because it could make an older copy look current.
     /// </summary>
     private bool HasOnlyGainedItsLog(string name) =>
         PathOf(name) is var path
@@ -682,7 +683,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         NoteFreed();
     }
 
-    /// <summary>Gives the caller a file until <see cref="EndChange"/>. Returns the database if it is open.</summary>
+    /// <summary>Gives the caller exclusive use of a file until <see cref="EndChange"/>. Returns the database if it is open.</summary>
     private ReplicaDatabase? BeginChange(string name)
     {
         while (true)
@@ -702,7 +703,9 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         }
     }
 
-    /// <summary>As <see cref="BeginChange"/>, if the caller holds the lock and no other thread has the file.</summary>
+    /// <summary>
+    /// Like <see cref="BeginChange"/>, for a caller that holds the lock and knows that no other thread is changing the file.
+    /// </summary>
     private ReplicaDatabase? Detach(string name)
     {
         _changing.Add(name, _runtime.NewCompletion());
@@ -718,7 +721,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
 
     /// <param name="name">The file.</param>
     /// <param name="open">Its database, if it is open now.</param>
-    /// <param name="closed">How it was closed, or null.</param>
+    /// <param name="closed">The state of the file when it was closed, or null.</param>
     private void EndChange(string name, ReplicaDatabase? open, ClosedFile? closed)
     {
         TaskCompletionSource? change;
@@ -753,8 +756,14 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         }
     }
 
-    /// <param name="Stamp">The stamp that it must have when it is opened again.</param>
-    /// <param name="IsChecked">Whether it is known to have no <see cref="DatabaseWriter.Fault"/>.</param>
-    /// <param name="HasLog">Whether it has commits that are only in its write-ahead log, and perhaps not on the disk.</param>
+    /// <param name="Stamp">
+    /// The stamp that the file must still have when it is reopened. A different stamp means that the file was changed while it was closed.
+    /// </param>
+    /// <param name="IsChecked">
+    /// Whether the file is known to have no <see cref="DatabaseWriter.Fault"/>, so that the check can be skipped when it is reopened.
+    /// </param>
+    /// <param name="HasLog">
+    /// Whether the write-ahead log contains commits that were not copied into the database file, and may not have been synced to disk.
+    /// </param>
     private readonly record struct ClosedFile(FileStamp Stamp, bool IsChecked, bool HasLog);
 }

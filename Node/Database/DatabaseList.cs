@@ -60,20 +60,20 @@ internal sealed class DatabaseList
     /// <summary>Notes that an entry has restored a database.</summary>
     public void SetRestored(string name, long index) => _restored[name] = index;
 
-    /// <summary>The last entry that a file is known to include, or that a missing one would.</summary>
+    /// <summary>The last entry that a file is known to include, or that a missing file would include if it existed.</summary>
     public long PositionOf(string name) => _positions.GetValueOrDefault(name);
 
     /// <summary>Notes the last entry that a file includes.</summary>
     public void SetPosition(string name, long index) => _positions[name] = index;
 
-    /// <summary>As <see cref="SetPosition"/>, but keeps a later entry, which a copy that is being installed has yet to reach.</summary>
+    /// <summary>Like <see cref="SetPosition"/>, but keeps a later entry, which a copy that is being installed has yet to reach.</summary>
     public void Advance(string name, long index) => SetPosition(name, Math.Max(index, PositionOf(name)));
 
     /// <summary>The interactive transaction that has made a file's last write; null if that was another write, or is unknown.</summary>
     public Guid? LastTransactionOf(string name) =>
         _lastTransactions.TryGetValue(name, out var last) && last.Position == PositionOf(name) ? last.Id : null;
 
-    /// <summary>Notes the <see cref="LastTransactionOf"/> a file at its current position.</summary>
+    /// <summary>Records the value of <see cref="LastTransactionOf"/> for a file at its current position.</summary>
     public void SetLastTransaction(string name, Guid? id) => _lastTransactions[name] = (PositionOf(name), id);
 
     /// <summary>Notes why a database has no file; null if it has one.</summary>

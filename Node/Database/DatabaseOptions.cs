@@ -46,8 +46,8 @@ internal sealed record DatabaseOptions
     public const int RememberedBytesMax = 1024 * 1024;
 
     /// <summary>
-    /// Maximum bytes of a row, and of a result that is held in memory: that of <c>RETURNING</c>, or of a query with a row limit. Default 64
-    /// MiB, which a small machine can hold several times.
+    /// Maximum size in bytes of a row, and of a result that is held in memory, which is the result of <c>RETURNING</c> or of a query with a
+    /// row limit. The default is 64 MiB, which a small machine can hold several times over.
     /// </summary>
     public long ResultBytesMax { get; init; } = 64 * 1024 * 1024;
 
@@ -56,7 +56,8 @@ internal sealed record DatabaseOptions
 
     /// <summary>
     /// Maximum bytes that SQLite may allocate for a client's statement, including cached pages. Default 256 MiB, twice the largest value.
-    /// Sorting and temporary tables use files instead. Only the node that executes a write first applies it, so replicas cannot differ.
+    /// Sorting and temporary tables use files instead. The limit is enforced only on the node that executes a write first, so replicas
+    /// cannot differ.
     /// </summary>
     public long StatementMemoryBytesMax
     {
@@ -64,10 +65,12 @@ internal sealed record DatabaseOptions
         init => (field, QueryMemory) = (value, new(LargestQueriesMax * value));
     } = DefaultStatementMemoryBytes;
 
-    /// <summary>The memory of all running queries together, with a share for each database. Copies of the options have the same.</summary>
+    /// <summary>
+    /// The memory of all running queries together, with a share for each database. Copies of the options share this object.
+    /// </summary>
     internal SharedLimit QueryMemory { get; private init; } = new(LargestQueriesMax * DefaultStatementMemoryBytes);
 
-    /// <summary>Queries take that memory in steps, 4 MiB by default. The first is free, so that ordinary queries never fail.</summary>
+    /// <summary>Queries take that memory in steps, 4 MiB by default. The first step is free, so that ordinary queries never fail.</summary>
     internal long QueryMemoryStepBytes => StatementMemoryBytesMax / 64;
 
     /// <summary>See <see cref="StatementLimits.DefaultStackBytesMax"/>. Tests use less.</summary>
@@ -79,7 +82,7 @@ internal sealed record DatabaseOptions
     /// </summary>
     public SqliteLibrary Library { get; init; } = SqliteLibrary.Bundled;
 
-    /// <summary>The SQLite extensions to load. They can change the result of a write, so all nodes must have the same.</summary>
+    /// <summary>The SQLite extensions to load. They can change the result of a write, so all nodes must load the same extensions.</summary>
     public SqliteExtensions Extensions { get; init; } = SqliteExtensions.None;
 
     /// <summary>Prepared statements that each connection keeps. Default 256; applications usually have fewer.</summary>
@@ -95,7 +98,7 @@ internal sealed record DatabaseOptions
         init => (field, QueryThreads, CompilerThreads) = (value, CreateQueryThreads(value), CreateCompilerThreads(value));
     } = DefaultReaderCount;
 
-    /// <summary>The threads for the reads of all databases. Copies of the options have the same.</summary>
+    /// <summary>The threads for the reads of all databases. Copies of the options share this object.</summary>
     internal ReaderThreads QueryThreads { get; private init; } = CreateQueryThreads(DefaultReaderCount);
 
     /// <summary>The threads that only compile statements, mostly writes, which must not wait for queries.</summary>
@@ -198,13 +201,15 @@ internal sealed record DatabaseOptions
     /// <summary>What an open database with a few tables needs, with the pages of its last writes.</summary>
     internal const long OpenDatabaseBytes = 192 * 1024;
 
-    /// <summary>At least this many databases stay open, whatever they use.</summary>
+    /// <summary>At least this many databases stay open, regardless of the resources that they use.</summary>
     internal const int OpenDatabasesMin = 16;
 
     /// <summary>Each open database has a memory mapping, of which Linux allows 65,530. A stop must also close them all.</summary>
     private const int DefaultOpenDatabasesMax = 20_000;
 
-    /// <summary>How many queries can use all of their memory at the same time. With a share of one half, a database has two.</summary>
+    /// <summary>
+    /// How many queries can use all of their memory at the same time. A database's share is one half, which is two such queries.
+    /// </summary>
     private const int LargestQueriesMax = 4;
 
     /// <summary>A writer's cache alone has 8 MiB.</summary>
@@ -214,7 +219,9 @@ internal sealed record DatabaseOptions
 
     private static int DefaultReaderCount => Math.Max(4, 2 * Environment.ProcessorCount);
 
-    /// <summary>Three clients get all their threads, and further ones at least one, until this is used up.</summary>
+    /// <summary>
+    /// Three clients can each use their full number of threads. Further clients get at least one thread each, until all threads are in use.
+    /// </summary>
     private static ReaderThreads CreateQueryThreads(int readerCount) => new(4 * readerCount, readerCount);
 
     private static ReaderThreads CreateCompilerThreads(int readerCount) => new(2 * readerCount, readerCount);

@@ -32,7 +32,7 @@ internal sealed class DatabaseSet : IDisposable
     // The cluster's last entry when the files were opened. Databases of earlier entries may have been dropped.
     private long _clusterOpenedAt;
 
-    /// <param name="folder">The folder of the files. Nothing is opened yet.</param>
+    /// <param name="folder">The directory of the files. Nothing is opened yet.</param>
     public DatabaseSet(string folder, DatabaseOptions options)
     {
         _databases = new(folder, options, _list);
@@ -48,10 +48,12 @@ internal sealed class DatabaseSet : IDisposable
     /// <summary>Raised after a change of the library, with the problems that it caused.</summary>
     internal event Action<SqliteLibrary, RecomputeReport>? LibraryChanged;
 
-    /// <summary>Gets an exception from opening <c>main</c>, and returns whether the other databases may be used without it.</summary>
+    /// <summary>
+    /// Called with an exception from opening <c>main</c>. Returns whether the other databases may be used without <c>main</c>.
+    /// </summary>
     public Func<Exception, bool> SurvivesInMain { get; set; } = _ => false;
 
-    /// <summary>The folder of the files.</summary>
+    /// <summary>The directory of the files.</summary>
     public string Folder => _databases.Folder;
 
     /// <summary>The cluster's file.</summary>
@@ -145,7 +147,7 @@ internal sealed class DatabaseSet : IDisposable
     public long? CreationOf(string name) => _list.CreationOf(name);
 
     /// <summary>
-    /// Whether a database was created or restored after an entry. A comparison at that entry is then about other content. Thread safe.
+    /// Whether a database was created or restored after an entry. A comparison at that entry then refers to different content. Thread safe.
     /// </summary>
     public bool IsReplacedAfter(string name, long index) => _list.IsReplacedAfter(name, index);
 
@@ -203,7 +205,7 @@ internal sealed class DatabaseSet : IDisposable
     /// <summary>The <see cref="Files"/> that were changed after an entry, sorted.</summary>
     public IEnumerable<string> FindChangedAfter(long index) => Files.Where(name => PositionOf(name) > index);
 
-    /// <summary>Which of the <see cref="Files"/> has a path; null if there is none.</summary>
+    /// <summary>The name among the <see cref="Files"/> that has this path; null if there is none.</summary>
     public string? NameOf(string? path) =>
         Path.GetFileNameWithoutExtension(path) is { } name
         && _list.HasFile(name)
@@ -219,8 +221,9 @@ internal sealed class DatabaseSet : IDisposable
     internal string FingerprintAt(long index) => _sqlite.FingerprintAt(index);
 
     /// <summary>
-    /// Opens the cluster's file and <c>main</c>, and checks that all other databases exist. If the log is complete, and the cluster's
-    /// file is missing, everything is created again from the log; also for <c>main</c>, unless it may be lacking.
+    /// Opens the cluster's file and <c>main</c>, and checks that all other databases exist. If the log is complete, and the cluster's file
+    /// is missing, everything is recreated from the log. The same applies if <c>main</c> is missing, unless <paramref name="mayLack"/> is
+    /// set.
     /// </summary>
     /// <param name="baseIndex">The log has all entries after this one.</param>
     /// <param name="mayRenewHistory">Whether a missing query history is created again, which makes it differ from other nodes'. Otherwise,
@@ -331,8 +334,8 @@ internal sealed class DatabaseSet : IDisposable
     }
 
     /// <summary>
-    /// Notes that an operation which the cluster's file already has would have changed missing databases. Otherwise a snapshot could name
-    /// an earlier entry for one, and its receiver would keep a file from before a drop or restore.
+    /// Notes that an operation which the cluster's file already has would have changed missing databases. Otherwise a snapshot could report
+    /// an earlier entry for such a database, and its receiver would keep a file from before a drop or restore.
     /// </summary>
     public void SkipOperation(Operation? operation, EntryScope scope, EntryContext entry)
     {
@@ -446,7 +449,9 @@ internal sealed class DatabaseSet : IDisposable
         ChangeNotifier.Notify(name);
     }
 
-    /// <summary>Commits an entry, and creates, replaces or deletes the files that its operation names. Readers see it at once.</summary>
+    /// <summary>
+    /// Commits an entry, and creates, replaces or deletes the files that its operation refers to. Readers see it at once.
+    /// </summary>
     /// <inheritdoc cref="DatabaseWriter.Commit" path="/exception"/>
     /// <exception cref="ReplayMismatchException">SQLite rejected the commit. The caller rolls back.</exception>
     public void Commit(EntryTransaction entry)
@@ -569,7 +574,8 @@ internal sealed class DatabaseSet : IDisposable
         }
         finally
         {
-            // Also for a damaged file, because the checkpoint continues. If the node ends before the repair, it must find the file too old.
+            // This applies to a damaged file too, because the checkpoint continues. If the node stops before the repair, the next start
+            // must detect that the file is too old.
             if (_list.HasFile(name))
             {
                 _list.SetSynced(name, position);
@@ -577,7 +583,7 @@ internal sealed class DatabaseSet : IDisposable
         }
     }
 
-    /// <summary>Records on disk that all files have an entry there, so that the log up to it is no longer needed.</summary>
+    /// <summary>Records on disk that all files durably contain an entry, so that the log up to that entry is no longer needed.</summary>
     /// <param name="index">The entry. Each file that was changed up to it was synced afterwards.</param>
     /// <exception cref="IOException">The storage failed: the node must stop.</exception>
     public void WriteCheckpoint(long index) => new CheckpointFile(index, LastTimeMs, _list.ListSynced()).Write(Folder);
@@ -622,13 +628,13 @@ internal sealed class DatabaseSet : IDisposable
         IsOpen && PositionOf(DatabaseName.Cluster) <= index ? _snapshots.Open(index, () => LastTimeMs, includes) : null;
 
     /// <summary>
-    /// Replaces files with those of a sealed folder. Waits for running queries, and blocks later ones until it is complete. After a
+    /// Replaces files with those of a sealed directory. Waits for running queries, and blocks later ones until it is complete. After a
     /// crash in between, <see cref="DatabaseFile.ReplaceFolder"/> completes it.
     /// </summary>
     /// <param name="index">The last entry that its files include.</param>
     /// <param name="opened">Called before queries can read the new files.</param>
     /// <exception cref="StorageFailedException">The new files cannot be opened.</exception>
-    /// <exception cref="IOException">The folder cannot be moved.</exception>
+    /// <exception cref="IOException">The directory cannot be moved.</exception>
     public void Replace(string newFolder, long index, Action? opened = null) =>
         RunWhileClosed(() =>
         {
@@ -663,7 +669,9 @@ internal sealed class DatabaseSet : IDisposable
         }
     }
 
-    /// <summary>Closes all files, and moves them to a folder. There is no content until <see cref="Replace"/>. Waits for queries.</summary>
+    /// <summary>
+    /// Closes all files, and moves them to a directory. There is no content until <see cref="Replace"/>. Waits for queries.
+    /// </summary>
     /// <exception cref="IOException">A file cannot be moved.</exception>
     public void MoveAside(string target) =>
         RunWhileClosed(() =>
@@ -711,14 +719,14 @@ internal sealed class DatabaseSet : IDisposable
             survey?.Invoke();
             if (!Missing.Contains(_mainName))
             {
-                // Most applications use only main. Its lock keeps other programs out, and its problems show at the start.
+                // Most applications use only main. Its lock keeps other programs out, and any problems with it show up at startup.
                 try
                 {
                     _databases.LeaseForWriting(_mainName).Dispose();
                 }
                 catch (Exception e) when ((!mayLack && e is StorageFailedException { IsOfChecksum: true }) || SurvivesInMain(e))
                 {
-                    // Like any other database, it is opened again at its next use, and only that fails.
+                    // Like any other database, it is opened again at its next use, and only that use fails.
                 }
             }
         }
@@ -740,7 +748,10 @@ internal sealed class DatabaseSet : IDisposable
         _list.Advance(name, entry.Index);
     }
 
-    /// <summary>Empties a write-ahead log that reads have made grow. The larger it is, the more of them are ended for that.</summary>
+    /// <summary>
+    /// Empties a write-ahead log that has grown because of long reads. The larger the log is, the more of those reads are aborted to empty
+    /// it.
+    /// </summary>
     private void LimitWal(string name, DatabaseWriter writer)
     {
         if (!writer.Wal.IsHeldUp)
@@ -768,7 +779,7 @@ internal sealed class DatabaseSet : IDisposable
     {
         _snapshots.Preserve(entry.Name, entry.Context.Index, entry.Context.TimeMs);
 
-        // The mark is known before the commit, so that no strong read can return the rows that it is about.
+        // The mark is published before the commit, so that no strong read can return the rows that the mark refers to.
         Marks.Set(entry.Name, entry.Writer.NextMark ?? entry.Writer.Mark);
         try
         {
@@ -803,7 +814,9 @@ internal sealed class DatabaseSet : IDisposable
         _list.SetPosition(name, entry.Index);
     }
 
-    /// <summary>The result is missing if it would need a file that is: the staged one, or the old one with the internal tables.</summary>
+    /// <summary>
+    /// The resulting database is missing if it depends on a missing file: either the staged file, or the old file with the internal tables.
+    /// </summary>
     private void LoadFile(LoadDatabaseOperation load, EntryContext entry)
     {
         var (name, isNew) = (load.Name, !Names.Contains(load.Name));

@@ -8,8 +8,8 @@ using DistDb.Node.Platform;
 namespace DistDb.Node.Database;
 
 /// <summary>
-/// Finds an index that saves a statement a scan. It tries candidates in an empty copy of the statement's tables, and asks SQLite's planner.
-/// The copy has a writer of its own, so that the schema and the statement have the limits of any client's.
+/// Finds an index that lets a statement avoid a scan. It tries candidates in an empty copy of the statement's tables, and asks SQLite's
+/// planner. The copy has a writer of its own, so that the schema and the statement are subject to the same limits as any client's.
 /// </summary>
 internal sealed class IndexAdvisor
 {
@@ -143,7 +143,7 @@ internal sealed class IndexAdvisor
     private List<string> ReadColumn(int column, params Statement[] statements) =>
         [.. Run(statements, isKept: false)?.Rows?.Rows.Select(row => row[column].Text) ?? []];
 
-    /// <summary>Returns the last result; null if a statement fails or the time is over.</summary>
+    /// <summary>Returns the last result; null if a statement fails or the time limit is reached.</summary>
     private StatementResult? Run(Statement[] statements, bool isKept)
     {
         var left = _timeMax - _time.GetElapsedTime(_started);

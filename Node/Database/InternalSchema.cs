@@ -22,7 +22,7 @@ internal static class InternalSchema
     /// <summary>Creates missing tables.</summary>
     public static readonly IReadOnlyList<string> Create =
     [
-        // The position in the log, stored in the same transaction as the content. "pin" has the FileMark or 0, and is written before
+        // The position in the log, stored in the same transaction as the content. "pin" contains the FileMark or 0, and is written before
         // each write; see WriteSavepoint.
         """
             CREATE TABLE IF NOT EXISTS _distdb_state(

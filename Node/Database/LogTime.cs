@@ -6,7 +6,10 @@ namespace DistDb.Node.Database;
 /// </summary>
 internal sealed class LogTime
 {
-    /// <summary>A lead of the log over the clocks up to this is not reported or reset, because it disappears within a minute.</summary>
+    /// <summary>
+    /// If the log's time is ahead of the clocks by at most this much, the lead is neither reported nor reset, because it disappears within
+    /// a minute.
+    /// </summary>
     public const long LeadMaxMs = 60_000;
 
     private readonly Lock _lock = new();

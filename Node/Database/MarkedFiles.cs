@@ -6,7 +6,7 @@ namespace DistDb.Node.Database;
 
 /// <summary>
 /// Knows the <see cref="FileMark"/> of each database, also while its file is closed. A start does not open all files, so an empty file in
-/// the subdirectory <c>marked</c> names each database that may have a mark. Thread safe.
+/// the subdirectory <c>marked</c> identifies each database that may have a mark. Thread safe.
 /// </summary>
 /// <param name="folder">The directory of the databases.</param>
 internal sealed class MarkedFiles(string folder)

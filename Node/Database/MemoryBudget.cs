@@ -8,14 +8,17 @@ namespace DistDb.Node.Database;
 /// safe.
 /// </summary>
 /// <param name="bytesMax">The limit in bytes.</param>
-/// <param name="freeBytes">The bytes of each reservation that do not count. The numbers of requests and transactions bound them.</param>
+/// <param name="freeBytes">
+/// The bytes of each reservation that do not count towards the limit. Their total is bounded by the limits on the number of requests and
+/// transactions.
+/// </param>
 internal sealed class MemoryBudget(long bytesMax, long freeBytes = 0)
 {
     /// <summary>Eight of the largest requests.</summary>
     public const long DefaultBytesMax = 128 << 20;
 
     /// <summary>
-    /// A node's <see cref="FreeBytes"/>. Most requests need less, so they work whatever other clients do, and take no lock.
+    /// A node's <see cref="FreeBytes"/>. Most requests need less, so they work regardless of what other clients do, and take no lock.
     /// </summary>
     public const long NodeFreeBytes = 32 << 10;
 
@@ -39,7 +42,9 @@ internal sealed class MemoryBudget(long bytesMax, long freeBytes = 0)
     /// <summary>Bytes in use.</summary>
     public long Taken => Limit.Taken;
 
-    /// <summary>The bytes that the results of reads leave to writes. By default, that is the largest request.</summary>
+    /// <summary>
+    /// The bytes that are kept free for writes, and that read results cannot use. By default, this is the size of the largest request.
+    /// </summary>
     internal long WriteBytes => BytesMax / 8;
 
     internal SharedLimit Limit { get; } = new(bytesMax);

@@ -26,8 +26,12 @@ internal sealed class MemoryReservation : IDisposable
     /// <summary>Releases some of the reserved bytes.</summary>
     public void Shrink(long bytes) => _ = TryResize(Bytes - bytes);
 
-    /// <summary>Changes the reserved bytes, unless more would exceed the budget or the client's share. Fewer always succeed.</summary>
-    /// <remarks>A token's first reservation only has to fit, so the caller must have a limit of its own, as for bodies.</remarks>
+    /// <summary>
+    /// Changes the size of the reservation, unless growing would exceed the budget or the client's share. Shrinking always succeeds.
+    /// </summary>
+    /// <remarks>
+    /// A token's first reservation only has to fit, so the caller must have a limit of its own, as it does for request bodies.
+    /// </remarks>
     /// <param name="bytes">How many in total, from 0.</param>
     public bool TryResize(long bytes) => TryResize(bytes, spare: 0);
 

@@ -20,9 +20,9 @@ internal sealed record MissingFile(string Reason, string? QuarantineFolder)
 }
 
 /// <summary>
-/// The databases that the cluster has, and of which this node has no file (ADR 44). Their entries are skipped until a copy is installed.
-/// On disk, nothing marks them but the absence of the file. While the subfolder <c>outdated</c> exists, that is no sign of damage. A member
-/// that takes a database's name needs its lane, unless it only asks.
+/// Tracks the databases that exist in the cluster, but for which this node has no file (ADR 44). Their entries are skipped until a copy is
+/// installed. On disk, only the absence of the file marks them. While the subdirectory <c>outdated</c> exists, an absent file is not a sign
+/// of damage. A member that takes a database's name requires that database's lane, unless it only reads state.
 /// </summary>
 /// <param name="time">Receives the time of an installed copy's last entry.</param>
 internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList list, OpenPins snapshots, StagedDrafts drafts, LogTime time)
@@ -36,11 +36,12 @@ internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList lis
     /// <summary>The databases, sorted by name.</summary>
     public ImmutableSortedDictionary<string, MissingFile> All => list.Missing;
 
-    /// <summary>Returns a folder for a bad file. It need not exist.</summary>
+    /// <summary>Returns a directory for a bad file. It need not exist.</summary>
     public Func<string> NextQuarantine { get; set; } = () => throw new InvalidOperationException("No file may be set aside.");
 
     /// <summary>
-    /// Has the outdated files until their copies have arrived. If all other nodes are lost before that, they are the operator's last ones.
+    /// The directory that keeps the outdated files until their replacements have arrived. If all other nodes are lost before then, these
+    /// files are all that the operator has left.
     /// </summary>
     public string OutdatedFolder => Path.Combine(databases.Folder, "outdated");
 
@@ -74,7 +75,7 @@ internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList lis
         }
     }
 
-    /// <summary>As <see cref="SetAside"/>, for a file that is good, but lacks entries which this node will never get.</summary>
+    /// <summary>Like <see cref="SetAside"/>, for a file that is good, but lacks entries which this node will never get.</summary>
     public void SetOutdated(string name)
     {
         if (!Contains(name))
@@ -126,7 +127,9 @@ internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList lis
         list.SetSynced(name, list.PositionOf(name));
     }
 
-    /// <summary>Puts a copy in the place of a missing database, and has it catch up. Nothing else can use it before it has.</summary>
+    /// <summary>
+    /// Installs a copy in place of a missing database, and lets it catch up. Nothing else can use the copy until it has caught up.
+    /// </summary>
     /// <param name="name">The database.</param>
     /// <param name="closedFile">The copy. It is moved.</param>
     /// <param name="tryCatchUp">Applies the skipped entries that the copy lacks; false if it cannot.</param>
@@ -143,7 +146,7 @@ internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList lis
             using var lease = databases.ReplaceAndLease(name, closedFile);
             if (isInstalled = lease.AppliedIndex >= list.CreationOf(name) && tryCatchUp())
             {
-                // This node has not executed the copy's entries. As the leader, it could otherwise give the next one an earlier time.
+                // This node has not executed the copy's entries. As the leader, it could otherwise give the next entry an earlier time.
                 time.Note(lease.AppliedIndex, lease.Writer.AppliedTimeMs);
                 DatabaseFile.FlushLog(databases.PathOf(name));
                 list.SetPosition(name, lease.AppliedIndex);

@@ -17,7 +17,7 @@ internal sealed class ReaderThreads(int countMax, int ownMax)
     private readonly Dictionary<string, int> _running = [];
     private readonly Dictionary<string, LinkedListNode<Line>> _lines = [];
 
-    // The shares whose reads wait. One that gets a thread moves to the end.
+    // The shares that have waiting reads. A share that gets a thread moves to the end.
     private readonly LinkedList<Line> _turns = [];
     private int _count;
 
@@ -28,7 +28,7 @@ internal sealed class ReaderThreads(int countMax, int ownMax)
     /// <param name="share">The token, or for clients without a share the database.</param>
     /// <param name="limit">Maximum time to wait, or <see cref="Timeout.InfiniteTimeSpan"/>.</param>
     /// <param name="runtime">The runtime of the caller's node.</param>
-    /// <returns>Null if the time is over.</returns>
+    /// <returns>Null if the time limit is reached.</returns>
     /// <exception cref="OperationCanceledException">Cancelled while it waits.</exception>
     public ValueTask<Slot?> EnterAsync(string share, TimeSpan limit, NodeRuntime runtime, CancellationToken cancellationToken)
     {

@@ -56,7 +56,7 @@ internal sealed class ReplicaDatabase : IDisposable
     {
         Volatile.Write(ref _isDisposed, true);
 
-        // First, because they ask the writer whether the file has moved.
+        // The readers are closed first, because they ask the writer whether the file has moved.
         Readers.Dispose();
         Writer.Dispose();
     }

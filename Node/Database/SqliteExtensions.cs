@@ -43,9 +43,9 @@ internal sealed class SqliteExtensions
     /// <summary>The functions whose results may differ between nodes, with their numbers of arguments.</summary>
     internal IReadOnlyList<(string Name, int Arguments)> UnstableFunctions { get; } = [];
 
-    /// <summary>Reads all extensions of a folder, and checks that SQLite can load them.</summary>
-    /// <param name="folder">The folder. Other files than this system's shared libraries are ignored.</param>
-    /// <exception cref="SettingsException">The folder does not exist or contains no extension, or SQLite cannot load one.</exception>
+    /// <summary>Reads all extensions of a directory, and checks that SQLite can load them.</summary>
+    /// <param name="folder">The directory. Files that are not shared libraries for this system are ignored.</param>
+    /// <exception cref="SettingsException">The directory does not exist or contains no extension, or SQLite cannot load one.</exception>
     public static SqliteExtensions Read(string folder)
     {
         var pattern = $"*{HostSystem.Current.LibraryExtension}";

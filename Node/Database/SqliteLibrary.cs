@@ -12,8 +12,8 @@ using SQLitePCL;
 namespace DistDb.Node.Database;
 
 /// <summary>
-/// A SQLite library in this process. The result of a write can depend on its version, so all replicas use the same (docs/adr/0024). A
-/// release with a newer SQLite must also <see cref="Load"/> that of the previous release.
+/// A SQLite library in this process. The result of a write can depend on its version, so all replicas use the same library (docs/adr/0024).
+/// A release with a newer SQLite must also <see cref="Load"/> the library of the previous release.
 /// </summary>
 internal sealed unsafe class SqliteLibrary
 {
@@ -21,9 +21,9 @@ internal sealed unsafe class SqliteLibrary
     private const string BundledName = "e_sqlite3";
 
     /// <summary>
-    /// If a library uses more memory, it reuses the pages of its caches instead of allocating more. So the caches of all open databases
-    /// share one limit, and a busy one may use more of it than the others. Small, because the operating system caches the same pages; 256
-    /// MiB was not measurably faster. It does not change what statements do.
+    /// If a library uses more memory, it reuses the pages of its caches instead of allocating more. The caches of all open databases
+    /// therefore share one limit, and a busy database may use more of it than the others. The limit is small, because the operating system
+    /// caches the same pages; 256 MiB was not measurably faster. It does not change what statements do.
     /// </summary>
     private const long CacheBytesMax = 48 * 1024 * 1024;
 
@@ -64,7 +64,7 @@ internal sealed unsafe class SqliteLibrary
         _ = Api.Configure(ConfigPageCache, 0);
         CountDatabases(0);
 
-        // Not if the application has used the library: the locks that it has could no longer be released.
+        // Skip this if the application has already used the library, because the locks that it holds could then no longer be released.
         if (isBundled && SqliteAllocator.IsInstalled)
         {
             ProtectLocks();
@@ -128,8 +128,9 @@ internal sealed unsafe class SqliteLibrary
         NativeLibrary.TryLoad(name, out var handle) ? _others.GetOrAdd(handle, _ => new(() => new(handle))).Value : null;
 
     /// <summary>
-    /// Adjusts the limit of the caches after databases were opened or closed. SQLite counts schemas and compiled statements for it too, so
-    /// with a fixed limit, 200 open databases would leave no cache to any. Caches alone never make a node close databases. Thread safe.
+    /// Adjusts the limit of the caches after databases were opened or closed. SQLite also counts schemas and compiled statements towards
+    /// this limit, so if it were fixed, 200 open databases would leave no memory for caches. Caches alone never make a node close
+    /// databases. Thread safe.
     /// </summary>
     public void CountDatabases(int change)
     {

@@ -1,6 +1,6 @@
 namespace DistDb.Node.Database;
 
-/// <summary>Which SQLite executes a cluster's entries, as <c>main</c> records it.</summary>
+/// <summary>Which SQLite executes a cluster's entries, as the cluster's file records it.</summary>
 /// <param name="Library">The <see cref="SqliteLibrary.Fingerprint"/>.</param>
 /// <param name="Since">The first entry that it executed.</param>
 /// <param name="Previous">The fingerprint of the library before it, or null if there was none.</param>

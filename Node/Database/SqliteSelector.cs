@@ -7,14 +7,16 @@ using DistDb.Node.Database.Writes;
 namespace DistDb.Node.Database;
 
 /// <summary>
-/// Selects the SQLite that executes log entries. All replicas use the one that the log names, so that they stay identical while nodes are
-/// upgraded one by one. A log entry changes it (docs/adr/0024). It needs all lanes, except for <see cref="FingerprintAt"/>.
+/// Selects the SQLite that executes log entries. All replicas use the library that the log specifies, so that they stay identical while
+/// nodes are upgraded one by one. A log entry changes it (docs/adr/0024). It needs all lanes, except for <see cref="FingerprintAt"/>.
 /// </summary>
 internal sealed class SqliteSelector(DatabaseCache databases, DatabaseList list)
 {
     private volatile SqliteRecord? _recorded;
 
-    /// <summary>Whether the files must be reopened, because an entry recorded another library than the one that has them open.</summary>
+    /// <summary>
+    /// Whether the files must be reopened, because an entry recorded a different library from the one that has them open.
+    /// </summary>
     public bool NeedsOtherLibrary { get; private set; }
 
     /// <inheritdoc cref="DatabaseSet.FingerprintAt"/>

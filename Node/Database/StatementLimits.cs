@@ -9,23 +9,28 @@ namespace DistDb.Node.Database;
 /// <summary>
 /// Bounds the time, memory and stack of a connection's current statement, while SQLite compiles and executes it (docs/adr/0036). SQLite
 /// checks the time between instructions, and each allocation checks all three. The limits apply only between <see cref="Arm"/> and
-/// <see cref="Disarm"/>, so that internal statements never fail. Statements from the log have none: they must succeed on every replica.
+/// <see cref="Disarm"/>, so that internal statements never fail. Statements from the log have no limits, because they must succeed on every
+/// replica.
 /// </summary>
-/// <param name="share">For queries: the share of <see cref="DatabaseOptions.QueryMemory"/>. Null for the writer, of which there is one, and
-/// which queries must not make fail.</param>
+/// <param name="share">
+/// For queries: the share of <see cref="DatabaseOptions.QueryMemory"/>. Null for the writer, because there is only one, and queries must
+/// not cause it to fail.
+/// </param>
 /// <param name="time">The clock.</param>
 internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
 {
     /// <summary>
-    /// The stack that a statement may have used when it allocates. It fits SQLite's own limits of depth. Threads have eight times as much
-    /// or more, for the passes of the compiler that do not allocate.
+    /// The stack that a statement may have used when it allocates. This is enough for SQLite's own depth limits. Threads have eight times
+    /// as much or more, for the passes of the compiler that do not allocate.
     /// </summary>
     public const int DefaultStackBytesMax = 1 << 20;
 
-    /// <summary>The stack of the thread that executes log entries. It fits whatever a leader has accepted, on any processor.</summary>
+    /// <summary>
+    /// The stack of the thread that executes log entries. It is large enough for whatever a leader has accepted, on any processor.
+    /// </summary>
     public const int WriterStackBytes = 64 * DefaultStackBytesMax;
 
-    /// <summary>Reading the clock takes as long as an allocation.</summary>
+    /// <summary>Reading the clock takes as long as an allocation, so the clock is read only once in this many allocations.</summary>
     private const int AllocationsBetweenLooks = 32;
 
     /// <summary>After a statement of this size, free memory is returned to the system. Otherwise each thread would keep it.</summary>
@@ -94,7 +99,9 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
     /// <summary>The largest size in bytes to which clients have extended the journal of savepoints since this was set to 0.</summary>
     public long JournalPeakBytes { get; set; }
 
-    /// <summary>Set while an extension allocates. Beyond a limit, it gets the memory, and the statement fails.</summary>
+    /// <summary>
+    /// Set while an extension allocates. If a limit is exceeded, the extension still gets the memory, but the statement fails.
+    /// </summary>
     public bool GrantsAll { get; set; }
 
     /// <summary>The remaining time, or null if there is no limit.</summary>
@@ -106,15 +113,15 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
     /// <summary>Whether the running statement must stop.</summary>
     public bool IsReached => _isArmed && (_exhausted != Resource.None || HasPassed);
 
-    /// <summary>Whether the token has ended the time.</summary>
+    /// <summary>Whether the cancellation token has stopped the statement.</summary>
     public bool IsCancelled => _cancellation.IsCancellationRequested;
 
-    /// <summary>Whether the time is over, whatever is running.</summary>
+    /// <summary>Whether the time limit has passed or the token was cancelled, regardless of what is running.</summary>
     public bool HasPassed => IsCancelled || time.GetTimestamp() >= _deadline;
 
     /// <summary>
     /// The error if an allocation of the statement was refused, or null. The statement has then failed even if SQLite reports success,
-    /// because it may have taken another path than it would on a replica.
+    /// because it may have taken a different path than it would on a replica.
     /// </summary>
     public Failure? Exceeded =>
         _exhausted switch
@@ -236,7 +243,9 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
         return fits;
     }
 
-    /// <summary>Counts memory that SQLite has released. That of earlier statements gives no credit.</summary>
+    /// <summary>
+    /// Counts memory that SQLite has released. Releasing the memory of earlier statements does not raise this statement's allowance.
+    /// </summary>
     public void Release(long bytes) => _usedBytes = Math.Max(0, _usedBytes - bytes);
 
     /// <summary>Takes the shared memory that a query of this size still lacks.</summary>

@@ -17,9 +17,9 @@ internal sealed class TentativeDatabase : IDisposable
     private readonly ReplicaDatabase _database;
     private int _userCount = 1;
 
-    /// <summary>Opens a copy, and deletes its folder when it is no longer used.</summary>
+    /// <summary>Opens a copy, and deletes its directory when it is no longer used.</summary>
     /// <param name="name">The database.</param>
-    /// <param name="path">A page-by-page copy of it, alone in its folder.</param>
+    /// <param name="path">A page-by-page copy of it, alone in its directory.</param>
     /// <exception cref="StorageFailedException">It cannot be opened.</exception>
     public TentativeDatabase(string name, string path, DatabaseOptions options, bool foreignKeys)
     {
@@ -52,7 +52,9 @@ internal sealed class TentativeDatabase : IDisposable
     /// <summary>Executes a new write. It is committed only if the caller keeps it.</summary>
     /// <param name="write">The write, with the time in its <see cref="WriteCommand.Offline"/>.</param>
     /// <param name="limit">Its time limit.</param>
-    /// <param name="keep">Called if it has succeeded. Its results have no rowids that are not keys, because those may change.</param>
+    /// <param name="keep">
+    /// Called if it has succeeded. Rowids that are not keys are left out of its results, because they may change.
+    /// </param>
     /// <exception cref="StorageFailedException">The storage failed; the copy cannot be used.</exception>
     public WriteOutcome Execute(WriteCommand write, TimeSpan limit, Func<WriteOutcome.Succeeded, bool> keep, CancellationToken interruption)
     {
@@ -84,7 +86,7 @@ internal sealed class TentativeDatabase : IDisposable
         }
     }
 
-    /// <summary>Deletes the folder of a closed copy, if it exists.</summary>
+    /// <summary>Deletes the directory of a closed copy, if it exists.</summary>
     /// <exception cref="IOException">It cannot be deleted.</exception>
     public static void DeleteFolderOf(string path)
     {

@@ -1,6 +1,6 @@
 namespace DistDb.Node.Database;
 
-/// <summary>A row of which a connection notes whether it is updated.</summary>
+/// <summary>A row that a connection watches for updates.</summary>
 internal sealed record WatchedRow(string Table, long Rowid)
 {
     public bool IsUpdated { get; set; }

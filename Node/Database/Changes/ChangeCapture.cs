@@ -8,8 +8,10 @@ namespace DistDb.Node.Database.Changes;
 /// <summary>
 /// Captures the row changes of the open log entry, in order (docs/adr/0019). SQLite reports each row just before it changes. Code that
 /// rolls back a statement, savepoint or write must also remove its changes here.
-/// <para>The result must be the same on the leader, which also executes writes that fail, and on replicas, whatever they have cached. So
-/// the list of tables and their numbers depend only on the remaining changes.</para>
+/// <para>
+/// The result must be the same on the leader, which also executes writes that fail, and on replicas, regardless of what they have cached.
+/// The list of tables and their numbers therefore depend only on the remaining changes.
+/// </para>
 /// <para>It also passes each row to the write's <see cref="WriteHasher"/>, even if the changes are not kept. Rollbacks within a write do
 /// not affect that hash, because all replicas repeat them.</para>
 /// </summary>
@@ -214,7 +216,7 @@ internal sealed unsafe class ChangeCapture(Connection connection)
 
         if (!LoadTables().TryGetValue(name, out var table) || !table.HasRowid || table.Key.Count > 0)
         {
-            // Not from CREATE TABLE AS, whose tables have neither a key nor generated columns.
+            // The table was not created by CREATE TABLE AS, whose tables have neither a key nor generated columns.
             return;
         }
 

@@ -250,7 +250,7 @@ internal sealed class ChangeLog : IDisposable
             return;
         }
 
-        // Each piece must name the write of its first change.
+        // Each piece must identify the write of its first change.
         var reader = new WireReader(changes);
         SortedSet<int> tables = [];
         ReadOnlySpan<byte> header = _carriedHeader;

@@ -22,7 +22,7 @@ internal sealed class ChangeNotifier(NodeRuntime runtime)
         }
     }
 
-    /// <summary>Notifies the followers of all databases.</summary>
+    /// <summary>Notifies the subscribers of all databases.</summary>
     public void NotifyAll()
     {
         foreach (var database in _waiting.Keys.Order(StringComparer.Ordinal))

@@ -5,8 +5,8 @@ using DistDb.Data.Core;
 namespace DistDb.Node.Database.Changes;
 
 /// <summary>
-/// Shares the definitions of tables between databases with the same schema, as tenants have. Loading them takes longer than all the rest of
-/// a database's first write. When the cache is full, it begins anew. Thread safe.
+/// Shares the definitions of tables between databases with the same schema, which is typical for tenants. Loading them takes longer than
+/// all the rest of a database's first write. When the cache is full, it is cleared. Thread safe.
 /// </summary>
 internal static class ChangedTableCache
 {

@@ -27,7 +27,7 @@ internal sealed unsafe class ColumnDefault(Affinity affinity, string expression)
     /// <summary>Adds such a column in a scratch database, because a query of the expression would lack SQLite's conversions.</summary>
     private int Evaluate(Sqlite3 sqlite)
     {
-        // A single name, as in DEFAULT open, is a text only without parentheses.
+        // A single name, as in DEFAULT open, is a string literal only without parentheses.
         var tokens = new SqlTokens(expression);
         tokens.Take();
         var clause = tokens.AtEnd ? expression : $"({expression}\n)";

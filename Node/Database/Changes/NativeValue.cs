@@ -37,7 +37,7 @@ internal static unsafe class NativeValue
         }
     }
 
-    /// <summary>Hashes a value with its type, which it loses.</summary>
+    /// <summary>Hashes a value together with its type. The value loses its type in the process.</summary>
     /// <param name="seed">The hash of what precedes it.</param>
     public static ulong Hash(Sqlite3 sqlite, nint value, ulong seed)
     {

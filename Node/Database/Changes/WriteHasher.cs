@@ -8,9 +8,11 @@ namespace DistDb.Node.Database.Changes;
 /// <summary>
 /// Computes the hash of what one write changes (docs/adr/0049), from the rows that <see cref="ChangeCapture"/> passes on. Logs and archives
 /// store the result, so any change of the formula needs a new <see cref="Commands.ProtocolVersion"/>.
-/// <para>Rows of users' tables are hashed in the order of their changes. For inner rows and the schema, the hashes of new rows are added
-/// and those of old rows subtracted. So it does not matter when a virtual table writes its cached data, or whether it writes the same row
-/// twice.</para>
+/// <para>
+/// Rows of users' tables are hashed in the order of their changes. For inner rows and the schema, the hashes of new rows are added and
+/// those of old rows subtracted. As a result, it does not matter when a virtual table writes its cached data, or whether it writes the same
+/// row twice.
+/// </para>
 /// </summary>
 internal sealed unsafe class WriteHasher(Connection connection)
 {
@@ -83,8 +85,8 @@ internal sealed unsafe class WriteHasher(Connection connection)
     }
 
     /// <summary>
-    /// A restore must get the same sum from a backup. That has other root pages and rowids, and SQLite has executed its definitions again,
-    /// which can remove a last semicolon from a comment.
+    /// A restore must get the same sum from a backup. A backup has different root pages and rowids, and SQLite has executed its definitions
+    /// again, which can remove a trailing semicolon from a comment.
     /// </summary>
     private ulong SumSchema(Func<string, bool> isUserTable) =>
         SumRows("SELECT name, type = 'table' AND rootpage <> 0, rtrim(sql, ';') FROM main.sqlite_master WHERE sql IS NOT NULL", row =>

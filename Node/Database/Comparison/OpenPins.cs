@@ -14,7 +14,7 @@ internal sealed class OpenPins(DatabaseCache databases, DatabaseList list)
     {
         var snapshot = new PinnedDatabases(index, includes, databases, list, Forget);
         ImmutableInterlocked.Update(ref _open, open => open.Add(snapshot));
-        // Only now, so that it misses no entry that is being committed.
+        // This comes after the registration, so that the snapshot misses no entry that is being committed.
         snapshot.NoteTime(lastTimeMs());
         return snapshot;
     }
@@ -42,7 +42,7 @@ internal sealed class OpenPins(DatabaseCache databases, DatabaseList list)
     }
 
     /// <summary>
-    /// As <see cref="Preserve"/>, before an entry deletes or replaces a file. On Windows, snapshots cannot keep its content.
+    /// Like <see cref="Preserve"/>, before an entry deletes or replaces a file. On Windows, snapshots cannot keep its content.
     /// </summary>
     public void PreserveRemoved(string name, long index, long timeMs)
     {
@@ -65,7 +65,7 @@ internal sealed class OpenPins(DatabaseCache databases, DatabaseList list)
         }
     }
 
-    /// <summary>As <see cref="Lose"/>, but only for snapshots that are <see cref="PinnedDatabases.IsIdle"/>.</summary>
+    /// <summary>Like <see cref="Lose"/>, but only for snapshots that are <see cref="PinnedDatabases.IsIdle"/>.</summary>
     public void LoseIdle(string name)
     {
         foreach (var snapshot in _open.Where(snapshot => snapshot.IsIdle))

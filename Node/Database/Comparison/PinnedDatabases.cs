@@ -33,7 +33,8 @@ internal sealed class PinnedDatabases(
     // The databases that have neither been opened nor changed since the entry.
     private readonly HashSet<string> _unopened = [];
 
-    // Until it is complete: the databases of which it is known whether they existed at the entry, and those that did.
+    // Until the snapshot is complete, the databases for which it is already known whether they existed at the entry. The next field lists
+    // the databases that did.
     private HashSet<string>? _decided = [];
     private readonly List<string> _names = [];
     private readonly HashSet<string> _withoutForeignKeys = [];
@@ -68,7 +69,9 @@ internal sealed class PinnedDatabases(
     public bool IsIdle { get; set; }
 
     /// <summary>Makes it readable. Call it when the lanes of its databases have applied all entries up to <see cref="Index"/>.</summary>
-    /// <param name="selected">The files that it includes, if the caller knows them. That saves a look at each of thousands.</param>
+    /// <param name="selected">
+    /// The files that it includes, if the caller knows them. This avoids checking each of thousands of files.
+    /// </param>
     public void Complete(IEnumerable<string>? selected = null)
     {
         using (_runtime.Enter(_lock))
@@ -87,7 +90,7 @@ internal sealed class PinnedDatabases(
     /// <summary>Notes the time of one of its entries, in milliseconds since 1970 UTC.</summary>
     public void NoteTime(long timeMs)
     {
-        // Without the lock, which is held while files are opened.
+        // This does not take the lock, which is held while files are opened.
         for (var known = TimeMs; known < timeMs; known = TimeMs)
         {
             Interlocked.CompareExchange(ref _timeMs, timeMs, known);
@@ -146,7 +149,9 @@ internal sealed class PinnedDatabases(
         database?.Dispose();
     }
 
-    /// <summary>Gives up all files of a complete snapshot but one. The lanes of the others need not have reached its entry.</summary>
+    /// <summary>
+    /// Releases all files of a complete snapshot except one. The lanes of the other files need not have reached its entry.
+    /// </summary>
     /// <param name="kept">That file.</param>
     /// <param name="unapplied">For those lanes, their last entries up to <see cref="Index"/>.</param>
     public void KeepOnly(string kept, IReadOnlyDictionary<string, long> unapplied)
@@ -177,8 +182,8 @@ internal sealed class PinnedDatabases(
     }
 
     /// <summary>
-    /// Copies and releases a database. It first does so with all that are open, because they hold file handles and write-ahead logs. Their
-    /// failures are thrown when they are asked for. Only one thread at a time may call it.
+    /// Copies and releases a database. All open databases are copied and released first, because they hold file handles and write-ahead
+    /// logs. If one of them fails, the error is thrown when that database is requested. Only one thread at a time may call it.
     /// </summary>
     /// <param name="name">One of <see cref="Names"/> that the caller has not released.</param>
     /// <param name="pathOf">Returns the file to create for a database; the same in all calls.</param>

@@ -10,7 +10,7 @@ internal sealed record TableScan(string Name, IReadOnlyList<string> Columns, str
 {
     private const string StateTable = "_distdb_state";
 
-    /// <summary>It belongs to the log, and a node may learn of it at any time.</summary>
+    /// <summary>The membership belongs to the log, and a node may learn of it at any time.</summary>
     private const string MembershipTable = "_distdb_membership";
 
     /// <summary>The scans of all tables of a database, including those of virtual tables, SQLite and the cluster.</summary>
@@ -39,7 +39,10 @@ internal sealed record TableScan(string Name, IReadOnlyList<string> Columns, str
         return scans;
     }
 
-    /// <summary>The scans of what is the same after a move to another cluster: no positions in the log, changes or receipts.</summary>
+    /// <summary>
+    /// The scans of the content that stays the same after a move to another cluster. They exclude positions in the log, changes and
+    /// receipts.
+    /// </summary>
     public static IEnumerable<TableScan> Moving(Connection connection) =>
         All(connection)
             .Where(scan => !scan.Name.StartsWith(InternalSchema.Prefix, StringComparison.Ordinal))

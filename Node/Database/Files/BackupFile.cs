@@ -163,8 +163,9 @@ internal static class BackupFile
 /// <summary>Describes a backup.</summary>
 /// <param name="Index">The last log entry that the copy includes.</param>
 /// <param name="TimeMs">That entry's time, in milliseconds since 1970 UTC.</param>
-/// <param name="TimelineId">The id of that entry's timeline. DistDb 0.5 stored the cluster's id, which is that of its only
-/// timeline.</param>
+/// <param name="TimelineId">
+/// The id of that entry's timeline. DistDb 0.5 stored the cluster's id, which is also the id of its only timeline.
+/// </param>
 /// <param name="ForeignKeys">Whether the database enforces foreign keys.</param>
 /// <param name="SqliteVersion">The version of SQLite that executed its writes; null if unknown.</param>
 internal sealed record BackupDescription(

@@ -3,7 +3,7 @@ using System.Globalization;
 namespace DistDb.Node.Database.Files;
 
 /// <summary>
-/// Records the log entry up to which all databases of a folder are on disk. A start applies the log from there.
+/// Records the log entry up to which all databases of a directory are on disk. A start applies the log from there.
 /// <code>
 /// index time       the first line
 /// position name    a line for each database
@@ -15,10 +15,10 @@ namespace DistDb.Node.Database.Files;
 /// Databases that are missing here must be examined.</param>
 internal sealed record CheckpointFile(long Index, long TimeMs, IReadOnlyDictionary<string, long> Positions)
 {
-    /// <summary>Its name in the folder.</summary>
+    /// <summary>Its name in the directory.</summary>
     public const string Name = "checkpoint";
 
-    /// <summary>Reads the file. If it is missing or damaged, the checkpoint is before the first entry, and names no database.</summary>
+    /// <summary>Reads the file. If it is missing or damaged, the checkpoint is before the first entry, and lists no databases.</summary>
     /// <exception cref="IOException">It cannot be read.</exception>
     public static CheckpointFile Read(string folder)
     {

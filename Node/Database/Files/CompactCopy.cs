@@ -33,9 +33,13 @@ internal static class CompactCopy
     /// accept URIs.</param>
     /// <param name="path">The file to create, or an empty one.</param>
     /// <param name="hasChecksums">Whether each page of the copy gets a <see cref="PageChecksum"/>. If not, it reserves no bytes.</param>
-    /// <param name="mayKeepPages">Whether the file already has a database's page size and <c>auto_vacuum</c>. If SQLite cannot create its
-    /// schema again, or not in time, it then only loses its free pages: a backup must succeed whatever a tenant has defined.</param>
-    /// <returns>False in that case. The caller uses the original file, and deletes the incomplete copy.</returns>
+    /// <param name="mayKeepPages">
+    /// Whether the file already has a database's page size and <c>auto_vacuum</c>. If SQLite cannot create its schema again, or not in
+    /// time, it then only loses its free pages: a backup must succeed regardless of what a tenant has defined.
+    /// </param>
+    /// <returns>
+    /// False if the schema or rows could not be copied. The caller then uses the original file, and deletes the incomplete copy.
+    /// </returns>
     /// <exception cref="SqliteException">A file cannot be read or written.</exception>
     /// <exception cref="IOException">The same, or the disk is full.</exception>
     public static bool TryWrite(
@@ -85,7 +89,7 @@ internal static class CompactCopy
         PlainSqlite.Attach(connection, path, "copy");
         PlainSqlite.Run(connection, "PRAGMA copy.journal_mode = OFF; PRAGMA copy.synchronous = OFF");
 
-        // The table outlives the last one with AUTOINCREMENT, but VACUUM creates it only for those.
+        // sqlite_sequence outlives the last table with AUTOINCREMENT, but VACUUM creates it only if such a table exists.
         if (HasSequences(connection, "main") && !HasSequences(connection, "copy"))
         {
             PlainSqlite.Run(connection, CopySequences);

@@ -8,7 +8,7 @@ using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Database.Files;
 
-/// <summary>Operations on closed database files and their folders: copy, inspect and replace.</summary>
+/// <summary>Operations on closed database files and their directories: copy, inspect and replace.</summary>
 internal static class DatabaseFile
 {
     /// <summary>The extension of database files.</summary>
@@ -21,7 +21,7 @@ internal static class DatabaseFile
     /// <summary>Reports the path of each file that <see cref="FlushLog"/> has synced, so that a simulated power failure keeps it.</summary>
     internal static event Action<string>? LogFlushed;
 
-    /// <summary>The path of a database's file in a folder.</summary>
+    /// <summary>The path of a database's file in a directory.</summary>
     public static string PathIn(string folder, string name) => Path.Combine(folder, name + Extension);
 
     /// <summary>Whether a file starts like a SQLite database.</summary>
@@ -45,13 +45,15 @@ internal static class DatabaseFile
         return file.ReadByte() == Wal;
     }
 
-    /// <summary>The last log entry that a closed file includes, its time in milliseconds since 1970 UTC, and if it has a mark.</summary>
+    /// <summary>
+    /// The last log entry that a closed file includes, its time in milliseconds since 1970 UTC, and whether it has a mark.
+    /// </summary>
     /// <exception cref="StorageFailedException">The file is not a DistDb database.</exception>
     public static (long Index, long TimeMs, bool IsMarked) ReadPosition(string path) =>
         ReadRow(path, ReplicaState.Query) is [long index, long timeMs, var mark] ? (index, timeMs, mark is not DBNull) : default;
 
     /// <summary>The members in the log's format, from the cluster's closed file; null if they never changed.</summary>
-    /// <exception cref="StorageFailedException">It is another file.</exception>
+    /// <exception cref="StorageFailedException">It is not the cluster's file.</exception>
     public static byte[]? ReadMembership(string path) =>
         ReadRow(path, "SELECT members FROM _distdb_membership") is [byte[] members] ? members : null;
 
@@ -82,12 +84,15 @@ internal static class DatabaseFile
     }
 
     /// <summary>
-    /// Prepares a folder for <see cref="ReplaceFolder"/> by storing a checkpoint and a list of its files. Both are on disk when this
+    /// Prepares a directory for <see cref="ReplaceFolder"/> by storing a checkpoint and a list of its files. Both are on disk when this
     /// returns.
     /// </summary>
-    /// <param name="folder">The folder.</param>
+    /// <param name="folder">The directory.</param>
     /// <param name="index">The last entry that its databases include.</param>
-    /// <param name="positions">The last entries of the databases. Those that the folder lacks keep their files in the other one.</param>
+    /// <param name="positions">
+    /// The last entries of the databases. Databases that are not in this directory keep their files in the directory that is being
+    /// replaced.
+    /// </param>
     /// <exception cref="IOException">They cannot be written.</exception>
     public static void SealFolder(string folder, long index, IReadOnlyDictionary<string, long> positions)
     {
@@ -100,8 +105,8 @@ internal static class DatabaseFile
     }
 
     /// <summary>
-    /// Replaces the files in a folder with those of a sealed folder, possibly on another disk. All must be closed. Can be repeated after a
-    /// crash: files that are missing in the sealed folder have already been moved. The result is on disk when this returns.
+    /// Replaces the files in a directory with those of a sealed directory, possibly on another disk. All must be closed. Can be repeated
+    /// after a crash: files that are missing in the sealed directory have already been moved. The result is on disk when this returns.
     /// </summary>
     /// <exception cref="IOException">A file cannot be moved.</exception>
     public static void ReplaceFolder(string folder, string sealedFolder)
@@ -135,7 +140,7 @@ internal static class DatabaseFile
     }
 
     /// <summary>
-    /// Moves all closed files of a folder to another one. Can be repeated after a crash. The result is on disk when this returns.
+    /// Moves all closed files of a directory to another one. Can be repeated after a crash. The result is on disk when this returns.
     /// </summary>
     /// <exception cref="IOException">A file cannot be moved.</exception>
     public static void MoveFolderAside(string folder, string target)
@@ -145,8 +150,8 @@ internal static class DatabaseFile
     }
 
     /// <summary>
-    /// Moves a closed database, as far as it exists, to another folder. Can be repeated after a crash. The result is on disk when this
-    /// returns.
+    /// Moves a closed database, or whichever of its files exist, to another directory. Can be repeated after a crash. The result is on disk
+    /// when this returns.
     /// </summary>
     /// <exception cref="IOException">A file cannot be moved.</exception>
     public static void MoveTo(string path, string folder) =>
@@ -276,7 +281,7 @@ internal static class DatabaseFile
         var sqlite = source.Sqlite;
         nint target = 0;
 
-        // Also on a lane's thread, whose own writes would wait for room.
+        // This scope applies even on a lane's thread, whose own writes would wait for room.
         using var scope = new DiskScope(DiskUse.Temporary);
         try
         {

@@ -3,7 +3,7 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Database.Files;
 
 /// <summary>
-/// Finds out, when a folder is opened, which databases exist and which entries they have. It reads only the files that may have changed
+/// Finds out, when a directory is opened, which databases exist and which entries they have. It reads only the files that may have changed
 /// since the last checkpoint; <see cref="DatabaseCache"/> checks the others when they are first used.
 /// </summary>
 /// <param name="onDamage">Called with a database whose file is missing, too old or damaged; it may throw the error.</param>
@@ -98,7 +98,7 @@ internal sealed class DatabaseSurvey(
         if (!isNew)
         {
             (IsHistoryRenewed, Index) = (true, Math.Min(Index, baseIndex));
-            // Otherwise the next start would take the new file for an old copy, or skip the entries that it lacks.
+            // Otherwise the next start would mistake the new file for an old copy, or skip the entries that it lacks.
             new CheckpointFile(Index, Time.Current.LastMs, new Dictionary<string, long>(checkpoint.Positions) { [name] = 0 }).Write(
                 databases.Folder
             );

@@ -13,7 +13,9 @@ internal sealed class FileBudget : IDisposable
     /// <summary>SQLite checks an ordinary file at least ten times as fast.</summary>
     private const double BytesPerSecond = 2 << 20;
 
-    /// <summary>A row needs about ten of SQLite's instructions, and few allocations can notice the end in between.</summary>
+    /// <summary>
+    /// A row takes about ten SQLite instructions, and there are few allocations in between that could notice the time limit.
+    /// </summary>
     private const int InstructionsBetweenLooks = 50;
 
     /// <summary>The time for a small file, which is enough on a busy machine.</summary>
@@ -25,7 +27,7 @@ internal sealed class FileBudget : IDisposable
     private readonly CancellationTokenSource _end;
     private readonly CancellationTokenRegistration _cancelling;
 
-    /// <summary>Begins the time for all work together.</summary>
+    /// <summary>Starts the time limit, which applies to all work together.</summary>
     /// <param name="path">The file, whose size determines the time.</param>
     /// <param name="isLimited">False if only the token ends the work.</param>
     /// <param name="cancellation">Cancels the work, also within a statement.</param>
@@ -42,7 +44,7 @@ internal sealed class FileBudget : IDisposable
     /// <summary>Whether some work was stopped. All later work is skipped.</summary>
     public bool IsSpent { get; private set; }
 
-    /// <summary>Cancelled when the time is over.</summary>
+    /// <summary>Cancelled when the time limit is reached.</summary>
     public CancellationToken Ended => _end.Token;
 
     /// <summary>Runs statements on the calling thread. False if they were stopped or skipped.</summary>

@@ -83,7 +83,7 @@ internal static class FileChecksums
         {
             using (var connection = PlainSqlite.Open(path, extensions: extensions, acceptsUris: true))
             {
-                // This copies the write-ahead log into the file, and syncs that.
+                // This copies the write-ahead log into the file, and syncs the file.
                 PlainSqlite.Run(connection, "PRAGMA journal_mode = DELETE");
                 if (!CompactCopy.TryWrite(connection, copy, hasChecksums: true, mayKeepPages: true, CancellationToken.None))
                 {

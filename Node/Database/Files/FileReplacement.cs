@@ -52,7 +52,7 @@ internal static class FileReplacement
         FolderSync.Flush(folder);
     }
 
-    /// <summary>Completes committed replacements and deletes drafts, before the databases of a folder are opened.</summary>
+    /// <summary>Completes committed replacements and deletes drafts, before the databases of a directory are opened.</summary>
     /// <exception cref="IOException">It failed.</exception>
     public static void Recover(string folder)
     {

@@ -322,7 +322,7 @@ internal sealed class ImportedFile
         connection.RunInternal("PRAGMA journal_mode = DELETE");
         connection.RunInternal("BEGIN");
 
-        // An application may have filled a full-text index with other text than its content, so a rebuild needs a reason.
+        // An application may have filled a full-text index with text that differs from its content, so a rebuild needs a reason.
         var (rebuildsFullText, report) = (_backup?.SqliteVersion != SqliteLibrary.Bundled.Version, new RecomputeReport());
         if (
             !budget.TryRun(connection.Limit, () =>

@@ -87,7 +87,9 @@ internal sealed record MoveFile(BackupDescription Backup, Arrival Arrival, IRead
     public static void RenumberKeys(string draft, long index) =>
         Change(draft, connection => PlainSqlite.Run(connection, FormattableString.Invariant($"UPDATE {Keys} SET entry_index = {index}")));
 
-    /// <summary>Returns null for any other file, and for one with a result that would stop the node which reads it later.</summary>
+    /// <summary>
+    /// Returns null for any other file, and for a file with a stored result that would stop the node that reads it later.
+    /// </summary>
     private static MoveFile? Read(string path)
     {
         if (BackupFile.Describe(path) is not { } backup)

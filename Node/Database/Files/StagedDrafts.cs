@@ -18,7 +18,7 @@ internal sealed class StagedDrafts(DatabaseCache databases)
     // The number of the last piece in the draft of each staging database.
     private readonly ConcurrentDictionary<string, long> _assembled = [];
 
-    /// <summary>Adds a few missing pieces to a draft. Does nothing for other databases than staging databases.</summary>
+    /// <summary>Adds a few missing pieces to a draft. Does nothing unless the database is a staging database.</summary>
     /// <param name="name">The database.</param>
     /// <param name="writer">Its writer, without an open entry.</param>
     /// <returns>Whether pieces may still be missing.</returns>
@@ -38,7 +38,7 @@ internal sealed class StagedDrafts(DatabaseCache databases)
     /// <summary>Deletes the draft of a database that was dropped, if there is one.</summary>
     public void Delete(string name)
     {
-        // The whole folder may have been deleted.
+        // The whole directory may have been deleted.
         if (_assembled.TryRemove(name, out _) && File.Exists(PathOf(name)))
         {
             FileRemoval.Delete(PathOf(name));

@@ -7,7 +7,7 @@ namespace DistDb.Node.Database.Files;
 
 /// <summary>
 /// A file that is being replicated: a staging database with one row for each piece, written like any other database, so that all nodes have
-/// the same. Pieces may arrive in any order, and are numbered from 1 as they arrive.
+/// the same pieces. Pieces may arrive in any order, and are numbered from 1 as they arrive.
 /// </summary>
 internal static class StagedFile
 {

@@ -61,7 +61,7 @@ internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList lis
         return null;
     }
 
-    /// <summary>Replaces a database with the file that an entry names. The new content is on disk when this returns.</summary>
+    /// <summary>Replaces a database with the file that an entry refers to. The new content is on disk when this returns.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void Load(LoadDatabaseOperation load, EntryContext entry)
     {

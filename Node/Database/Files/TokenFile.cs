@@ -13,13 +13,13 @@ namespace DistDb.Node.Database.Files;
 /// </summary>
 internal static partial class TokenFile
 {
-    /// <summary>The file's name in a backup's archive and folder. No database can have it.</summary>
+    /// <summary>The file's name in a backup's archive and directory. No database can have it.</summary>
     public const string Name = "tokens.json";
 
     /// <summary>The SHA-256 of the file if there are no tokens, in hexadecimal. Such a file need not be read.</summary>
     public static string Sha256OfNone { get; } = Convert.ToHexStringLower(SHA256.HashData("[]"u8));
 
-    /// <summary>Creates or replaces the file in a folder.</summary>
+    /// <summary>Creates or replaces the file in a directory.</summary>
     /// <exception cref="IOException">The disk failed, or is full.</exception>
     public static void Write(string folder, TokenSet tokens)
     {
@@ -30,7 +30,7 @@ internal static partial class TokenFile
         JsonSerializer.Serialize(file, rows, Json.Default.RowArray);
     }
 
-    /// <summary>Reads the file in a folder; null if there is none.</summary>
+    /// <summary>Reads the file in a directory; null if there is none.</summary>
     /// <exception cref="InvalidDataException">The file is invalid.</exception>
     /// <exception cref="IOException">The file cannot be read.</exception>
     public static TokenSet? Read(string folder)

@@ -32,7 +32,7 @@ internal sealed partial class UsabilityCheck(Connection connection)
     {
         RecomputeReport report = new();
 
-        // First, so that slow definitions cannot use up the budget before a value is found that must be refused.
+        // This comes first, so that slow definitions cannot use up the budget before a value is found that must be refused.
         if (new FileInfo(connection.Path).Length > _resultBytesMax)
         {
             budget.TryRun(connection.Limit, () => Tables.ToList().ForEach(table => CheckSizes(table, report)));
@@ -119,7 +119,9 @@ internal sealed partial class UsabilityCheck(Connection connection)
         }
     }
 
-    /// <summary>Finds definitions that had other results in the application's time zone. They do not concern a cluster's backup.</summary>
+    /// <summary>
+    /// Finds definitions that had different results in the application's time zone. They do not concern a cluster's backup.
+    /// </summary>
     public IEnumerable<string> FindLocalTime() =>
         from definition in _schema
         where LocalTime.IsUsedBy(definition.Sql, [])
@@ -159,7 +161,7 @@ internal sealed partial class UsabilityCheck(Connection connection)
         }
         catch (StorageFailedException) when (authorizer.Refusal is { } refusal)
         {
-            // Internal statements are never refused otherwise, so the connection takes SQLITE_AUTH for a failure of the storage.
+            // Internal statements are never refused otherwise, so the connection mistakes SQLITE_AUTH for a storage failure.
             return refusal.TrimEnd('.');
         }
         finally

@@ -93,7 +93,7 @@ internal static unsafe class Bm25Function
         return Sqlite3.Ok;
     }
 
-    /// <summary>Computes the <see cref="Statistics"/> of a query, and has SQLite keep them until it ends.</summary>
+    /// <summary>Computes the <see cref="Statistics"/> of a query, and makes SQLite keep them until it ends.</summary>
     /// <returns>SQLite's result code.</returns>
     private static int ReadStatistics(ExtensionApi* api, nint match)
     {

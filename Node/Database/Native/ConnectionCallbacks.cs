@@ -32,7 +32,7 @@ internal static unsafe class ConnectionCallbacks
     public static void InstallPreupdate(Sqlite3 sqlite, nint database, nint connection, bool isOn) =>
         _ = sqlite.sqlite3_preupdate_hook(database, isOn ? &RowChanging : null, connection);
 
-    /// <summary>Has SQLite set <see cref="Connection.WalPageCount"/>. This also turns its automatic checkpoints off.</summary>
+    /// <summary>Makes SQLite set <see cref="Connection.WalPageCount"/>. This also turns its automatic checkpoints off.</summary>
     public static void InstallWalHook(Sqlite3 sqlite, nint database, nint connection) =>
         _ = sqlite.sqlite3_wal_hook(database, &Committed, connection);
 

@@ -10,8 +10,8 @@ namespace DistDb.Node.Database.Native;
 
 /// <summary>
 /// A copy of SQLite's default virtual file system (VFS) that takes every byte from a <see cref="DiskAccount"/> before it is written, in the
-/// calling thread's <see cref="DiskScope"/>. If that refuses, SQLite sees a full disk. Temporary files are in the account's folder, so that
-/// one account covers them too. The account's <see cref="DiskWatch"/> sees every read, write and sync.
+/// calling thread's <see cref="DiskScope"/>. If the account refuses, SQLite sees a full disk. Temporary files are in the account's
+/// directory, so that one account covers them too. The account's <see cref="DiskWatch"/> sees every read, write and sync.
 /// <para>It also stores and checks the <see cref="PageChecksum"/> of each page, in databases that have them and in their write-ahead logs.
 /// </para>
 /// </summary>
@@ -63,7 +63,10 @@ internal static unsafe class CountedVfs
     public static DiskFullException? TakeRefusal(int code) =>
         code is Full or CannotOpen or CannotOpenIndex or CannotEnlargeIndex ? DiskScope.TakeRefusal() : null;
 
-    /// <summary>The sqlite3_file of a connection's database, which is valid until that is closed. Its VFS must be one of these.</summary>
+    /// <summary>
+    /// The sqlite3_file of a connection's database, which is valid until the connection is closed. The connection must use a VFS of this
+    /// class.
+    /// </summary>
     public static nint FileOf(Sqlite3 sqlite, nint connection)
     {
         const int FilePointer = 7;
@@ -121,7 +124,7 @@ internal static unsafe class CountedVfs
             DatabaseOf = sqlite.sqlite3_database_file_object,
             IsForWrites = forWrites,
 
-            // Other connections write copies, such as backups. Those of the tools share their disk with no log.
+            // Other connections write copies, such as backups. The connections of the tools do not share their disk with a log.
             UnsyncedBytesMax =
                 forWrites ? UnsyncedBytesMax
                 : syncsEarly && disk != DiskAccount.None ? TemporaryFile.UnsyncedBytesMax
@@ -212,7 +215,7 @@ internal static unsafe class CountedVfs
         return microseconds;
     }
 
-    /// <summary>A new path in the account's folder; null to let SQLite choose one. SQLite deletes the file, on Unix at once.</summary>
+    /// <summary>A new path in the account's directory; null to let SQLite choose one. SQLite deletes the file, on Unix at once.</summary>
     private static byte* NameTemporaryFile(DiskAccount disk)
     {
         if (!Directory.Exists(disk.Folder))
@@ -293,7 +296,7 @@ internal static unsafe class CountedVfs
     /// </summary>
     private static void EndLogAtDamage(Span<byte> frame)
     {
-        // SQLite takes a frame for page 0 as invalid.
+        // SQLite treats a frame for page 0 as invalid.
         if (!PageChecksum.IsValid(frame[FrameHeaderBytes..], BinaryPrimitives.ReadUInt32BigEndian(frame)))
         {
             frame[..sizeof(uint)].Clear();

@@ -11,7 +11,9 @@ namespace DistDb.Node.Database.Native;
 /// </summary>
 internal static unsafe class ExtensionLoader
 {
-    /// <summary>More than struct sqlite3_api_routines has, in which SQLite passes its functions to an extension.</summary>
+    /// <summary>
+    /// More than the number of functions in struct sqlite3_api_routines, through which SQLite passes its functions to an extension.
+    /// </summary>
     private const int FunctionCountMax = 320;
 
     private const int LoadedPermanently = 256;

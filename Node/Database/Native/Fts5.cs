@@ -65,8 +65,8 @@ internal sealed unsafe class Fts5
     public void RestartCursorIds() => *_lastCursorId = 0;
 
     /// <summary>
-    /// Has a table set <see cref="HasShownReadCount"/> until it is closed. The query <c>'*reads'</c> returns how many
-    /// pages this connection has read from the index. Its text can be computed, so only the table's method xFilter can recognize it.
+    /// Makes a table set <see cref="HasShownReadCount"/> until it is closed. The query <c>'*reads'</c> returns how many pages this
+    /// connection has read from the index. Its text can be computed, so only the table's method xFilter can recognize it.
     /// </summary>
     /// <returns>False if the table cannot be opened.</returns>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
@@ -82,8 +82,8 @@ internal sealed unsafe class Fts5
         using var query = connection.CreateInternal(sql);
         _ = query.Step();
 
-        // In struct Fts5Global, three lists follow the counter, and then the newest cursor. It begins with its table, and that with its
-        // module.
+        // In struct Fts5Global, three lists follow the counter, and then the newest cursor. A cursor begins with a pointer to its table,
+        // and a table with a pointer to its module.
         var module = *(nint**)((nint*)(_lastCursorId + 1))[3];
         if (((nint*)*module)[FilterAt] != (nint)(delegate* unmanaged<nint***, int, byte*, int, nint*, int>)&Filter)
         {

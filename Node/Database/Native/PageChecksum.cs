@@ -20,7 +20,7 @@ namespace DistDb.Node.Database.Native;
 /// </summary>
 internal static class PageChecksum
 {
-    /// <summary>The size of a page. Files with other pages have no checksums.</summary>
+    /// <summary>The size of a page. Files with a different page size have no checksums.</summary>
     public const int PageBytes = 4096;
 
     /// <summary>The bytes that the checksum takes of each page.</summary>

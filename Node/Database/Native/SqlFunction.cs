@@ -108,7 +108,10 @@ internal static unsafe class SqlFunction
         }
     }
 
-    /// <summary>Ends the statement, and keeps an exception until SQLite has returned. Passing through it would end the process.</summary>
+    /// <summary>
+    /// Ends the statement, and keeps an exception until SQLite has returned. An exception that passed through SQLite's code would end the
+    /// process.
+    /// </summary>
     public static void FailWithBug(Sqlite3 sqlite, nint context, Exception error) =>
         sqlite.sqlite3_result_error_code(context, KeepBug(error));
 
@@ -120,8 +123,8 @@ internal static unsafe class SqlFunction
     }
 
     /// <summary>
-    /// Throws the exception of <see cref="FailWithBug"/>, if that has caused a result code. As an ordinary SQL error, it would be a result
-    /// on which two followers could agree, and they would undo an acknowledged write.
+    /// Throws the exception of <see cref="FailWithBug"/>, if it caused this result code. As an ordinary SQL error, it would be a result on
+    /// which two followers could agree, and they would undo an acknowledged write.
     /// </summary>
     public static void ThrowIfBug(int code)
     {

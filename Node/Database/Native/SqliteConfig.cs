@@ -13,7 +13,7 @@ internal static class SqliteConfig
     public const int WritableSchema = 1011;
     public const int LegacyAlterTable = 1012;
 
-    /// <summary>Whether a name in double quotes that is not a column is a text.</summary>
+    /// <summary>Whether a name in double quotes that is not a column is treated as a string literal.</summary>
     public const int QuotedTexts = 1013;
 
     /// <summary>The same in CREATE statements.</summary>

@@ -2,7 +2,7 @@ namespace DistDb.Node.Database.Native;
 
 /// <summary>
 /// A C function with variable arguments, which .NET cannot declare. Most systems pass integers and pointers to it like fixed arguments. But
-/// Apple's Arm64 expects them on the stack, where the ninth and later arguments are. So they are passed in both places.
+/// Apple's Arm64 expects them on the stack, where the ninth and later arguments are. They are therefore passed in both places.
 /// </summary>
 /// <param name="address">The function. It returns an int.</param>
 internal readonly unsafe struct VariadicFunction(void* address)

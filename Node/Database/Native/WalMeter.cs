@@ -40,7 +40,7 @@ internal sealed class WalMeter(DiskAccount disk)
     /// <summary>The bytes that the open transaction has written so far. SQLite writes changed pages when its cache is full.</summary>
     public long TransactionBytes { get; private set; }
 
-    /// <summary>How often SQLite has begun the log again at its start.</summary>
+    /// <summary>How often SQLite has restarted the log from its beginning.</summary>
     public long RestartCount { get; private set; }
 
     /// <summary>A write of a page beyond this size of the database fails, and sets <see cref="IsTooLarge"/>.</summary>
@@ -50,7 +50,9 @@ internal sealed class WalMeter(DiskAccount disk)
     public bool IsTooLarge { get; set; }
 
     /// <summary>Notes that a write transaction has begun, so that the previous one has ended.</summary>
-    /// <returns>The size to which the log's file can be truncated, if that one has made it grow and was rolled back; or null.</returns>
+    /// <returns>
+    /// The size to which the log's file can be truncated, if the previous transaction made it grow and was rolled back; or null.
+    /// </returns>
     public long? BeginTransaction()
     {
         var unused = !_hasCommitted && _begin?.WalBytes < WalBytes ? _begin?.WalBytes : null;

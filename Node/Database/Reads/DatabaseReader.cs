@@ -103,7 +103,7 @@ internal sealed class DatabaseReader : IDisposable
 
     /// <summary>
     /// Interrupts the current query, if there is one. Thread safe until the connection is closed. Needed in addition to the time limit,
-    /// because SQLite does not check that while it counts a large table or checks the file.
+    /// because SQLite does not check the limit while it counts a large table or checks the file.
     /// </summary>
     public void Interrupt() => _connection.Interrupt();
 

@@ -6,7 +6,7 @@ namespace DistDb.Node.Database.Reads;
 /// <summary>The result of a client's query.</summary>
 internal abstract record ReadOutcome
 {
-    /// <summary>The rows that the query has scanned without an index so far, also if it failed.</summary>
+    /// <summary>The rows that the query has scanned without an index so far, even if it failed.</summary>
     public long ScannedRows { get; init; }
 
     /// <summary>All rows of a query.</summary>

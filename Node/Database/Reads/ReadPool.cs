@@ -37,7 +37,7 @@ internal sealed class ReadPool : IDisposable
     private volatile bool _disposed;
     private volatile bool _isReplaced;
 
-    // Each with the share of its client. Also used as the lock.
+    // The open snapshots, each with its client's share. Also used as the lock.
     private readonly Dictionary<ReadSnapshot, string?> _snapshots = [];
     private bool _isClosed;
 
@@ -71,7 +71,7 @@ internal sealed class ReadPool : IDisposable
     /// </summary>
     /// <param name="onlyCompiles">Whether no query is executed.</param>
     /// <param name="share">The client's share; see <see cref="SharedLimit.ShareOf"/>.</param>
-    /// <returns>Null if the time is over.</returns>
+    /// <returns>Null if the time limit is reached.</returns>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public ValueTask<ReaderThreads.Slot?> EnterAsync(
         bool onlyCompiles,
@@ -260,7 +260,8 @@ internal sealed class ReadPool : IDisposable
 
         return () =>
         {
-            // Not on this thread, which would run the continuations of the cancelled queries, and wait for those in a long function.
+            // Do not cancel on this thread, which would run the continuations of the cancelled queries, and wait for any query that is
+            // inside a long function.
             _ = _runtime.CancelAsync(queries);
             snapshots.ForEach(snapshot => _runtime.Post(() => End(snapshot)));
         };
@@ -275,7 +276,7 @@ internal sealed class ReadPool : IDisposable
     /// <summary>Runs an action that drops the database. Running and waiting queries fail with <see cref="Dropped"/>.</summary>
     internal void RunDrop(Action action)
     {
-        // Not on this thread, which would run the continuations of the cancelled queries.
+        // Do not cancel on this thread, which would run the continuations of the cancelled queries.
         _ = _runtime.CancelAsync(_dropped);
         RunWhileClosed([this], action);
     }
@@ -380,7 +381,7 @@ internal sealed class ReadPool : IDisposable
         }
     }
 
-    /// <param name="held">Receives a semaphore each time that it was taken.</param>
+    /// <param name="held">Receives a semaphore each time that one is acquired.</param>
     private void CloseForNow(List<SemaphoreSlim> held)
     {
         _closing.Cancel();
@@ -447,7 +448,8 @@ internal sealed class ReadPool : IDisposable
         var isOpen = _idle.TryTake(out var idle);
         reader = idle ?? new(_path, _options, _foreignKeys);
 
-        // A new connection may have opened another file. An older one still has the right file, so its check only starts the repair sooner.
+        // A new connection may have opened a different file. An older connection still has the right file open, so checking it only starts
+        // the repair sooner.
         var now = _runtime.Time.GetTimestamp();
         if (!isOpen || now >= Volatile.Read(ref _nextCheckAt))
         {

@@ -74,8 +74,8 @@ internal sealed class RowCursor : IDisposable
     }
 
     /// <summary>
-    /// Waits for a sign that the client reads on. Each such wait may take the whole time limit, and does not count for the query. So a slow
-    /// reader gets all its rows, but an endless query and a forgotten one still end.
+    /// Waits for a sign that the client is still reading. Each such wait may take the whole time limit, and does not count towards the
+    /// query's time. A slow reader therefore gets all its rows, but an endless or abandoned query still ends.
     /// </summary>
     /// <exception cref="OperationCanceledException">The cursor was stopped.</exception>
     public async Task WaitForClientAsync(Task progress)

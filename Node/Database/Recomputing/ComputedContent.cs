@@ -5,7 +5,7 @@ namespace DistDb.Node.Database.Recomputing;
 
 /// <summary>
 /// Values that SQLite computes from rows and stores: entries of indexes on expressions and generated columns, partial indexes, stored
-/// generated columns, and full-text indexes. Another version can compute other values, for example more digits of a number as text. An
+/// generated columns, and full-text indexes. Another version can compute different values, for example more digits of a number as text. An
 /// index would then miss rows.
 /// </summary>
 internal sealed class ComputedContent(Connection connection)
@@ -46,8 +46,10 @@ internal sealed class ComputedContent(Connection connection)
     /// be recomputed keeps its old values.
     /// </summary>
     /// <param name="rebuildsFullText">Whether full-text indexes are included.</param>
-    /// <param name="protectsValues">Whether <see cref="StoredValues"/> checks the changes. Not for a log entry, which must have the
-    /// same effect as in earlier releases.</param>
+    /// <param name="protectsValues">
+    /// Whether <see cref="StoredValues"/> checks the changes. It must be false for a log entry, which must have the same effect as in
+    /// earlier releases.
+    /// </param>
     /// <param name="stop">Ends the search for views and triggers that do not compile.</param>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public RecomputeReport Recompute(bool rebuildsFullText = true, bool protectsValues = false, CancellationToken stop = default)
@@ -69,7 +71,7 @@ internal sealed class ComputedContent(Connection connection)
 
             report.Violations.AddRange(orphans.Select(o => o.Finder.DescribeNewOrphans(o.Before)).OfType<string>());
 
-            // After the tables, because these indexes may contain generated columns.
+            // This comes after the tables, because these indexes may contain generated columns.
             if (rebuildsFullText)
             {
                 report.Warnings.AddRange(_schema.Select(o => FullTextIndex.Find(connection, o)?.Refresh()).OfType<string>());

@@ -57,7 +57,7 @@ internal sealed class FullTextIndex
     /// <summary>The application fills these indexes itself, so a rebuild is not always right.</summary>
     private string? RefreshExternal(string content)
     {
-        // A view can take any time, and return other rows on each replica.
+        // A view can take arbitrarily long, and return different rows on each replica.
         if (!IsOrdinaryTable(content))
         {
             return NotRebuilt($"its content {SqlName.Quote(content)} is not an ordinary table");

@@ -3,7 +3,7 @@ using DistDb.Data.Core;
 namespace DistDb.Node.Database.Recomputing;
 
 /// <summary>
-/// Finds out what a recomputation changes in the stored generated columns of a table. Other digits or another rounding are expected
+/// Finds out what a recomputation changes in the stored generated columns of a table. Different digits or different rounding are expected
 /// (docs/adr/0024). But SQLite returns NULL instead of an error for arguments that it does not know, such as a later version's modifier of
 /// <c>date()</c>, and that would destroy the value.
 /// </summary>

@@ -7,7 +7,7 @@ namespace DistDb.Node.Database.Recomputing;
 /// <param name="connection">A writer with an open transaction.</param>
 internal sealed class ViolationFinder(Connection connection, SchemaObject table)
 {
-    /// <summary>A message names at most this many rows.</summary>
+    /// <summary>A message lists at most this many rows.</summary>
     public const int RowsMax = 5;
 
     private const int KeyLengthMax = 200;
@@ -138,13 +138,13 @@ internal sealed class ViolationFinder(Connection connection, SchemaObject table)
             ? Describe("FOREIGN KEY constraint failed", [.. after.Except(before)])
             : null;
 
-    /// <summary>Names the rows at some positions of <see cref="Source"/>, from 0, in parentheses after a space.</summary>
+    /// <summary>Lists the rows at some positions of <see cref="Source"/>, from 0, in parentheses after a space.</summary>
     public string ListRowsAt(List<long> positions) =>
         ListRows([
             .. positions.SelectMany(position => Select($"SELECT * FROM (SELECT {Key} FROM {Source} LIMIT 1 OFFSET {position})").Rows),
         ]);
 
-    /// <summary>Names the first rows that meet a condition, in parentheses after a space.</summary>
+    /// <summary>Lists the first rows that meet a condition, in parentheses after a space.</summary>
     public string ListRowsWhere(string condition) => ListRows(Select($"SELECT {Key} FROM {Source} WHERE {condition}").Rows);
 
     /// <summary>A constraint with the current time, for example, only has to hold when a row is written. Indexes reject these.</summary>

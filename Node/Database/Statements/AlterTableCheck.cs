@@ -84,8 +84,8 @@ internal sealed class AlterTableCheck
     }
 
     /// <summary>
-    /// Whether an expression in a definition uses the name of a missing column: as a text in double quotes, or because it has a special
-    /// meaning. All of an index's columns count as expressions.
+    /// Whether an expression in a definition uses the name of a missing column: as a string literal in double quotes, or because it has a
+    /// special meaning. All of an index's columns count as expressions.
     /// </summary>
     private static bool UsesName(string sql, string name, bool isIndex)
     {
@@ -130,7 +130,7 @@ internal sealed class AlterTableCheck
     }
 
     /// <summary>Restores names that SQLite replaced by mistake, then compiles everything that compiled before.</summary>
-    /// <param name="reloadSchema">Has SQLite read the schema again.</param>
+    /// <param name="reloadSchema">Makes SQLite reload the schema.</param>
     /// <returns>What the statement would break, in which case it must be undone; or null.</returns>
     /// <exception cref="StorageFailedException">The schema cannot be read or written.</exception>
     public Failure? Finish(Action reloadSchema)
@@ -201,7 +201,7 @@ internal sealed class AlterTableCheck
             return Broken(broken.Type == "view" ? broken : FindCulprit(broken, after), reason);
         }
 
-        // A name in double quotes is a column if there is one; otherwise it is a text.
+        // A name in double quotes is a column if there is one; otherwise it is a string literal.
         var withTexts = FindQuotedTexts(after, _brokenBefore);
         var changed = _before.Find(o =>
             now.TryGetValue(o.Rowid, out var current)
@@ -210,7 +210,7 @@ internal sealed class AlterTableCheck
         return changed is null ? null : Broken(now[changed.Rowid], "a name in double quotes would no longer mean the same");
     }
 
-    /// <summary>Whether a name in double quotes changed from a text to a column or the other way round.</summary>
+    /// <summary>Whether a name in double quotes changed from a string literal to a column or the other way round.</summary>
     private bool HasOtherTexts(SchemaObject old, SchemaObject current, bool hadTexts, bool hasTexts)
     {
         if (!hadTexts)
@@ -227,7 +227,8 @@ internal sealed class AlterTableCheck
                 continue;
             }
 
-            // Before it renames or drops a column, SQLite converts all texts to single quotes. So names in double quotes were columns.
+            // Before it renames or drops a column, SQLite converts all string literals to single quotes, so any names that remain in double
+            // quotes were columns.
             if (tokens.Current.Kind == SqlTokenKind.Text)
             {
                 return hasTexts;
@@ -239,8 +240,8 @@ internal sealed class AlterTableCheck
             }
         }
 
-        // It has no converted text of its own. If all others were converted too, a text that it has now was a column before. Otherwise,
-        // only a new column can have taken the place of its texts.
+        // This object has no converted string literal of its own. If all other literals were converted too, a literal that it has now was a
+        // column before. Otherwise, only a new column can have taken the place of its literals.
         return _convertsTexts ? hasTexts : !hasTexts;
     }
 
@@ -295,7 +296,7 @@ internal sealed class AlterTableCheck
         return !_isIncomplete;
     }
 
-    /// <summary>Finds views and triggers in which a name in double quotes is a text.</summary>
+    /// <summary>Finds views and triggers in which a name in double quotes is a string literal.</summary>
     private HashSet<long> FindQuotedTexts(List<SchemaObject> schema, HashSet<long> broken)
     {
         _connection.AllowQuotedTexts(false);

@@ -61,7 +61,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     /// <summary>
     /// Whether SQLite has begun to compile a client's schema statement since it has read the schema. That alone changes its copy, even if
     /// the statement is invalid, refused or only explained: <c>CREATE INDEX</c> raises the estimate of the table's rows. This connection
-    /// would then join tables in another order than the replicas (findings/sqlite-explain-changes-later-plans.sh).
+    /// would then join tables in a different order than the replicas (findings/sqlite-explain-changes-later-plans.sh).
     /// </summary>
     public bool HasSeenSchemaStatement { get; set; }
 
@@ -132,7 +132,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         {
             if (IsInWrite && !_selects && _pragma is not null)
             {
-                // No full-text search or R-Tree caused it.
+                // The PRAGMA did not come from a full-text search or an R-Tree.
                 RefusePragma(_pragma);
             }
 
@@ -315,7 +315,8 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             + "Query the function first, and send the value as a parameter.";
 
     /// <summary>
-    /// Records a call of <c>fts5_locale()</c>. Calling it in a query would not help, because its result is valid on one connection only.
+    /// Records a call of <c>fts5_locale()</c>. Calling the function in a query instead would not help, because its result is valid on one
+    /// connection only.
     /// </summary>
     public void RefuseLocaleFunction() =>
         Refusal =

@@ -7,8 +7,10 @@ namespace DistDb.Node.Database.Statements;
 /// <summary>
 /// Replaces <c>last_insert_rowid()</c>, <c>changes()</c> and <c>total_changes()</c> by functions that return the values of the client's
 /// connection, because many clients share a SQLite connection.
-/// <para>Within a statement that writes, rows and triggers change SQLite's own values, and SQLite restores them after each trigger. So
-/// they are set to markers before it, and the functions return the client's value while SQLite has the marker.</para>
+/// <para>
+/// Within a statement that writes, rows and triggers change SQLite's own values, and SQLite restores them after each trigger. They are
+/// therefore set to marker values before the statement, and the functions return the client's value while SQLite has the marker.
+/// </para>
 /// </summary>
 internal sealed unsafe class CounterFunctions(Connection connection) : IDisposable
 {
@@ -16,8 +18,8 @@ internal sealed unsafe class CounterFunctions(Connection connection) : IDisposab
     private const long RowidMarker = long.MaxValue;
 
     /// <summary>
-    /// The marker for this and all higher numbers of changes; lower ones are their own marker. SQLite's number can only be set by changing
-    /// so many rows. This one is fast enough, and unlikely to be that of a statement in a trigger.
+    /// The marker for this and all higher numbers of changes; lower ones are their own marker. SQLite's count can only be set by changing
+    /// that many rows. This value is small enough to be fast, and is unlikely to equal the count of a statement in a trigger.
     /// </summary>
     private const long ChangesMarkerMax = 251;
 
@@ -48,8 +50,8 @@ internal sealed unsafe class CounterFunctions(Connection connection) : IDisposab
     }
 
     /// <summary>
-    /// Sets SQLite's number of changes back to an earlier value, if the next statement would see it. That takes as long as changing so many
-    /// rows, but the statements of clients have <see cref="Values"/> instead.
+    /// Sets SQLite's number of changes back to an earlier value, if the next statement would see it. That takes as long as changing that
+    /// many rows, but the statements of clients have <see cref="Values"/> instead.
     /// </summary>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public void RestoreChanges(long count)

@@ -127,7 +127,8 @@ internal sealed unsafe class InnerQueries(Connection connection)
         }
         else if (!connection.Authorizer.IsForWrites)
         {
-            // A reader passes its rows on in parts, so it must not get any. On the writer, this would roll back the writes of others.
+            // A reader sends its rows in batches, so it must be stopped before it gets any. On the writer, an interrupt would roll back
+            // other clients' writes.
             connection.Interrupt();
         }
     }

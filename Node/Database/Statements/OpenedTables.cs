@@ -48,7 +48,7 @@ internal sealed unsafe partial class OpenedTables(Connection connection)
 
         if (refusal is not null)
         {
-            // The refusal then also replaces any later error of a running statement, which could quote what that statement has read.
+            // Recording the refusal also replaces any later error of a running statement, which could quote what that statement has read.
             _ = connection.Authorizer.Refuse(refusal);
             return new(FailureCode.Forbidden, refusal);
         }
@@ -149,7 +149,7 @@ internal sealed unsafe partial class OpenedTables(Connection connection)
         var (found, programCount) = ((string?)null, 0);
         HashSet<long> temporarySchemaCursors = [];
 
-        // With the authorizer, which replaces the temporary rootpage by NULL wherever it is asked about that column.
+        // Run this with the authorizer, which replaces the temporary rootpage with NULL wherever it is asked about that column.
         var code = Query($"EXPLAIN {sql}", Inspect, isAuthorized: true);
         refusal = found;
         return code;
@@ -158,7 +158,7 @@ internal sealed unsafe partial class OpenedTables(Connection connection)
         {
             if (row.Address == 0)
             {
-                // The programs of triggers follow that of the statement, and number their cursors from 0 again.
+                // The programs of triggers follow the statement's program, and number their cursors from 0 again.
                 programCount++;
                 temporarySchemaCursors.Clear();
             }
@@ -182,7 +182,9 @@ internal sealed unsafe partial class OpenedTables(Connection connection)
         }
     }
 
-    /// <summary>Runs a query, and returns its result code. An internal statement would take a client's limit for a storage error.</summary>
+    /// <summary>
+    /// Runs a query, and returns its result code. An internal statement would mistake a client's limit for a storage error.
+    /// </summary>
     private int Query(string sql, Action<Row> onRow, bool isAuthorized = false)
     {
         var (sqlite, authorizer, bytes) = (connection.Sqlite, connection.Authorizer, Encoding.UTF8.GetBytes(sql + "\0"));

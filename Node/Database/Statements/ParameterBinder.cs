@@ -131,7 +131,7 @@ internal static unsafe class ParameterBinder
 
     private static int BindText(Sqlite3 sqlite, nint statement, int position, string text)
     {
-        // The maximum size of a text is three times what most texts need.
+        // The maximum encoded size of a string is three times what most strings need.
         var bytesMax = text.Length <= StackBytes ? Encoding.UTF8.GetMaxByteCount(text.Length) : Encoding.UTF8.GetByteCount(text);
         byte[]? rented = null;
         var buffer =

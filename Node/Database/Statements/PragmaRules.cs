@@ -65,7 +65,7 @@ internal static class PragmaRules
         switch (UseOf(pragma.Name))
         {
             case PragmaUse.None when pragma.Name == Pragma.QueryOnly && !connection.Authorizer.IsInWrite:
-                // A session keeps this setting, so here it is off. SQLite would report that of the node's connection.
+                // A session keeps this setting, so here it is off. SQLite would report the setting of the node's connection instead.
                 sql = pragma.Argument is null ? $"SELECT 0 AS {pragma.Name}" : NoEffect;
                 setsSameValue = true;
                 return pragma.IsOn ? QueryOnlyWithoutSession : null;
@@ -134,8 +134,8 @@ internal static class PragmaRules
     }
 
     /// <summary>
-    /// A query that returns the current <c>data_version</c> as a constant. SQLite counts for each connection, and a client gets another one
-    /// for each statement. The last entry is the same on all.
+    /// A query that returns the current <c>data_version</c> as a constant. SQLite keeps this counter per connection, and a client may get a
+    /// different connection for each statement. The index of the last entry is the same on all connections.
     /// </summary>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public static string SelectDataVersion(Connection connection) =>

@@ -39,7 +39,7 @@ internal sealed unsafe class PreparedStatement : IDisposable
     /// <summary>The tables whose rows it may change, also through triggers and foreign keys.</summary>
     public string[] WrittenTables { get; init; } = [];
 
-    /// <summary>What the authorizer allows it.</summary>
+    /// <summary>What the authorizer allows this statement to do.</summary>
     public StatementContext Context { get; init; }
 
     /// <summary>Whether it was compiled for a replay, so that its reads were not checked.</summary>

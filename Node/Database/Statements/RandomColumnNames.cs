@@ -45,8 +45,8 @@ internal static partial class RandomColumnNames
     }
 
     /// <summary>
-    /// Renames such columns in a result. All replicas may store it for an idempotency key. And a view keeps its names in each connection,
-    /// so a client's later write that used one would succeed only on this node.
+    /// Renames such columns in a result. All replicas may store it for an idempotency key. In addition, a view keeps its column names per
+    /// connection, so a client's later write that used a random name would succeed only on this node.
     /// </summary>
     /// <param name="sql">The statement that has just returned it.</param>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
@@ -130,7 +130,7 @@ internal static partial class RandomColumnNames
     }
 
     /// <summary>
-    /// The end of a quoted name with a number. Times of day are too short for it, and so are two random numbers in 100,000.
+    /// The end of a quoted name with a number. Times of day are too short to match, and so are 2 in 100,000 random numbers.
     /// </summary>
     [GeneratedRegex(""":[0-9]{5,10}["'`\]]""")]
     private static partial Regex QuotedNumber();

@@ -41,7 +41,7 @@ internal static unsafe class ResultInfo
             return failure;
         }
 
-        // First, because the queries about the tables may make SQLite read the schema again.
+        // This comes first, because the queries about the tables may make SQLite read the schema again.
         var origins = statement.Columns.Select((_, i) => OriginOf(statement, i)).ToList();
         var rows = origins.Zip(StatementDescription.Of(connection, statement).Columns, (origin, c) =>
             $"({Text(c.Name)}, {(origin is var (table, column) ? Values(connection, table, column) : Nothing)}, {Text(c.Declared)})"
@@ -83,7 +83,7 @@ internal static unsafe class ResultInfo
             );
         }
 
-        // It does not know table-valued functions.
+        // SQLite's metadata function does not know table-valued functions.
         if (code != Sqlite3.Ok)
         {
             return Nothing;

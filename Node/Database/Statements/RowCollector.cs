@@ -178,7 +178,7 @@ internal sealed unsafe class RowCollector
             Declared = Array.ConvertAll(_columns, column => column.Declared),
         };
 
-    /// <summary>Reserves memory for the buffered rows and the current one. False if it lacks.</summary>
+    /// <summary>Reserves memory for the buffered rows and the current one. Returns false if there is not enough.</summary>
     private bool Reserve(long rowBytes)
     {
         var missing = ColumnBytes + Bytes + rowBytes - _reservedBytes;
@@ -207,7 +207,7 @@ internal sealed unsafe class RowCollector
             return value;
         }
 
-        // Request the text before its length, which may otherwise be that of another encoding.
+        // Request the text before its length, because otherwise the length may refer to a different encoding.
         var isText = type == Sqlite3.TypeText;
         var start = isText ? sqlite.sqlite3_column_text(statement, column) : sqlite.sqlite3_column_blob(statement, column);
         var content = new ReadOnlySpan<byte>(start, sqlite.sqlite3_column_bytes(statement, column));

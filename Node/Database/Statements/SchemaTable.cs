@@ -9,7 +9,7 @@ namespace DistDb.Node.Database.Statements;
 /// some tools sort by. See <see cref="SchemaListing"/>.
 /// <para>
 /// Rowids and root pages are numbered without gaps. The stored ones depend on the internal tables, which backups lack, so a write that
-/// reads them would have another result in a restore.
+/// reads them would have a different result in a restore.
 /// </para>
 /// </summary>
 internal static unsafe class SchemaTable

@@ -60,7 +60,8 @@ internal static class SqliteErrors
         Statement,
 
         /// <summary>
-        /// The statement or the machine. A client's statement only fails. If the leader has executed it successfully, it is the machine.
+        /// The statement or the machine. For a client's statement, only that statement fails. If the leader has already executed it
+        /// successfully, the machine is the cause.
         /// </summary>
         Either,
 
@@ -127,10 +128,10 @@ internal static class SqliteErrors
             6 /* LOCKED */
             => Cause.Statement,
 
-            // Also for a single allocation of 2 GiB, while memory is free.
+            // SQLite also returns this for a single allocation of 2 GiB, even while memory is free.
             NoMemory => Cause.Either,
 
-            // The plain code is also that of a query whose function tries to write.
+            // The plain code is also returned for a query whose function tries to write.
             ReadOnly => code == ReadOnly ? Cause.Either : Cause.FileSystem,
             Interrupt => Cause.Statement,
 
@@ -141,7 +142,7 @@ internal static class SqliteErrors
             12 /* NOTFOUND */
             => Cause.Statement,
 
-            // Also for an AUTOINCREMENT key at its maximum. The VFS knows whether it has refused a write.
+            // SQLite also returns this for an AUTOINCREMENT key at its maximum. The VFS knows whether it has refused a write.
             Full => Cause.Either,
 
             // Within a statement, SQLite opens only temporary files.

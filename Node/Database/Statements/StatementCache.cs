@@ -17,7 +17,7 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
     /// </summary>
     private const int CachedLengthMax = 16 * 1024;
 
-    /// <summary>Neither are statements that are larger than this when compiled, because of their views and triggers.</summary>
+    /// <summary>Statements that are larger than this when compiled, because of their views and triggers, are not cached either.</summary>
     private const int CachedBytesMax = 512 * 1024;
 
     /// <summary>The cache holds fewer statements if they are larger than this on average. Most need a fifth of it.</summary>

@@ -15,7 +15,7 @@ internal static class StoredTables
         """;
 
     /// <summary>
-    /// Selects the shadow tables that their extension does not declare as such, so that SQLite takes them for ordinary tables
+    /// Selects the shadow tables that their extension does not declare as such, so that SQLite treats them as ordinary tables
     /// (findings/sqlite-vec-vector-tables-are-not-shadow.sh).
     /// </summary>
     public const string UndeclaredShadows = """

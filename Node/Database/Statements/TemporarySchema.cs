@@ -5,7 +5,7 @@ namespace DistDb.Node.Database.Statements;
 
 /// <summary>
 /// The temporary tables, indexes and views of a write (docs/adr/0004). All replicas create them, and drop them at the end of that write.
-/// So the next write finds none, whether or not its node was restarted in between.
+/// The next write therefore finds none, whether or not its node was restarted in between.
 /// </summary>
 internal static class TemporarySchema
 {
@@ -17,7 +17,8 @@ internal static class TemporarySchema
     private const string Sequences = "sqlite_sequence";
 
     /// <summary>
-    /// After the transaction, a client that still used such a name would change the ordinary table. Internal statements use the others.
+    /// After the transaction, a client that still used such a name would change the ordinary table. The other names are used by internal
+    /// statements.
     /// </summary>
     private const string FindHidingName = $"""
         SELECT name FROM sqlite_temp_master WHERE name NOT LIKE 'sqlite\_%' ESCAPE '\' AND (

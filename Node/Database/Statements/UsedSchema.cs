@@ -10,9 +10,11 @@ namespace DistDb.Node.Database.Statements;
 /// <summary>
 /// The part of a schema that decides what some statements mean (ADR 39). A write that has waited in an outbox must not run if that part has
 /// changed, even if it still compiles: after <c>state</c> was renamed, SQLite reads <c>"state" &lt;&gt; 'open'</c> as a comparison of two
-/// texts, which is true for all rows.
-/// <para>Every word of the statements, and of the views that they name, counts as a possible name. That may include too much, but needs no
-/// parser. Indexes, constraints and the triggers of tables are left out: they apply to every write of their time.</para>
+/// strings, which is true for all rows.
+/// <para>
+/// Every word of the statements, and of the views that they name, counts as a possible name. That may include too much, but needs no
+/// parser. Indexes, constraints and the triggers of tables are left out: they apply to every write that runs while they exist.
+/// </para>
 /// </summary>
 internal sealed class UsedSchema
 {
@@ -27,7 +29,7 @@ internal sealed class UsedSchema
 
     private readonly Connection _connection;
 
-    // The definition of each table and view. That of a view includes its triggers, which say what a write to it means.
+    // The definition of each table and view. A view's definition includes its triggers, which determine what a write to it means.
     private readonly Dictionary<string, (bool IsView, string Sql)> _definitions = new(_names);
     private readonly HashSet<string> _named = new(_names);
     private readonly List<string> _texts;
@@ -66,8 +68,9 @@ internal sealed class UsedSchema
         new UsedSchema(connection, statements).Describe();
 
     /// <summary>
-    /// Returns why an offline write could mean something else than when its node accepted it, or null. New tables do not count, because all
-    /// names of tables had to exist then. Neither do dropped ones: a write that really uses one fails with SQLite's error.
+    /// Returns why an offline write could mean something different from what it meant when its node accepted it, or null. New tables do not
+    /// count, because every table that it names had to exist then. Dropped tables do not count either: a write that really uses one fails
+    /// with SQLite's error.
     /// </summary>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public static Failure? FindChange(Connection connection, WriteCommand write)

@@ -28,7 +28,8 @@ internal static unsafe class VectorFunctions
         VectorSearch.Register(library, database);
         foreach (var (name, function) in _functions)
         {
-            // With any number of arguments, so that an extension's function of the same name keeps its precedence.
+            // The functions are registered for any number of arguments, so that an extension's function of the same name keeps its
+            // precedence.
             const int Flags = SqlFunction.Flags | SqlFunction.Deterministic;
             var text = Encoding.UTF8.GetBytes(name + "\0");
             SqlFunction.Register(library.Api, database, text, arguments: -1, Flags, context: 0, function);
@@ -69,7 +70,9 @@ internal static unsafe class VectorFunctions
         }
     }
 
-    /// <summary>Parsing a text takes a hundred times as long as a distance. So SQLite keeps the numbers if it is a constant.</summary>
+    /// <summary>
+    /// Parsing a string takes a hundred times as long as computing a distance, so SQLite caches the numbers if the string is a constant.
+    /// </summary>
     private static ReadOnlySpan<float> ReadOnce(Sqlite3 sqlite, nint context, nint* arguments, int position)
     {
         if (sqlite.sqlite3_value_type(arguments[position]) != Sqlite3.TypeText)

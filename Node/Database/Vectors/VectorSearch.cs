@@ -101,7 +101,7 @@ internal static unsafe class VectorSearch
             }
         }
 
-        // So that a join searches once, instead of once for each row of another table.
+        // The high cost makes a join search once, instead of once for each row of another table.
         (info->EstimatedCost, info->EstimatedRows) = (1e9, 10);
         return given != All ? Fail(table, Usage)
             : usable != All ? QueryTable.UnusablePlan
@@ -127,7 +127,7 @@ internal static unsafe class VectorSearch
 
     private static int Search(Sqlite3 sqlite, Sqlite3.Cursor* cursor, nint name, nint vector, nint limit)
     {
-        // JavaScript's clients send 2 as 2.0.
+        // JavaScript clients send 2 as 2.0.
         var k = sqlite.sqlite3_value_type(limit) is Sqlite3.TypeInteger or Sqlite3.TypeReal ? sqlite.sqlite3_value_double(limit) : -1;
         if (k < 0 || !double.IsInteger(k))
         {

@@ -68,7 +68,7 @@ internal static unsafe class VectorValue
 
     private static ReadOnlySpan<float> Decode(ReadOnlySpan<byte> blob)
     {
-        // An odd length means that the last byte names the type of the numbers.
+        // An odd length means that the last byte specifies the type of the numbers.
         const byte Float32 = 1;
         if (blob.Length % sizeof(float) is not 0 and var extra && (extra, blob[^1]) != (1, Float32))
         {
@@ -89,7 +89,7 @@ internal static unsafe class VectorValue
         var items = list.Split((byte)',');
         for (var i = 0; i < vector.Length && items.MoveNext(); i++)
         {
-            // Through a double, as in libSQL and in JavaScript's Float32Array.
+            // Parse the number as a double first, as in libSQL and in JavaScript's Float32Array.
             vector[i] = double.TryParse(list[items.Current], NumberStyles.Float, CultureInfo.InvariantCulture, out var number)
                 ? (float)number
                 : throw new FormatException($"{Expected}. Item {i + 1} of this text is not a number.");

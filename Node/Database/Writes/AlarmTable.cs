@@ -10,7 +10,10 @@ namespace DistDb.Node.Database.Writes;
 /// </summary>
 internal sealed class AlarmTable(Connection connection)
 {
-    /// <summary>The name of a database follows. The row's value has the members of the alarm, separated by spaces.</summary>
+    /// <summary>
+    /// The prefix of a row's name, which is followed by the name of a database. The row's value contains the members of the alarm,
+    /// separated by spaces.
+    /// </summary>
     private const string Row = "alarm ";
 
     // The alarms after the open entry; null if that entry has not changed them.

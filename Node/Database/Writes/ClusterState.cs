@@ -3,9 +3,9 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// What belongs to the cluster and to no database. It has its own file (<see cref="DatabaseName.Cluster"/>). The setters change it as part
-/// of the open entry; the properties are as of the last commit. Each method throws a <see cref="StorageFailedException"/> if the storage
-/// fails.
+/// The state that belongs to the cluster as a whole, rather than to a database. It is stored in its own file
+/// (<see cref="DatabaseName.Cluster"/>). The setters change it as part of the open entry; the properties are as of the last commit. Each
+/// method throws a <see cref="StorageFailedException"/> if the storage fails.
 /// </summary>
 internal sealed class ClusterState(Connection connection) : IDisposable
 {

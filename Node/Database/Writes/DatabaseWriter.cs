@@ -47,7 +47,7 @@ internal sealed class DatabaseWriter : IDisposable
 
     private WriterStage _stage;
 
-    // The open entry, and the interactive transaction whose effects are present. The stage says whether there are any.
+    // The open entry, and the interactive transaction whose effects are present. The stage determines whether these fields are valid.
     private EntryContext _entry;
     private TransactionJournal? _present;
 
@@ -129,8 +129,8 @@ internal sealed class DatabaseWriter : IDisposable
     internal bool HasMoved => _connection.HasMoved;
 
     /// <summary>
-    /// Whether SQLite may reject the commit because of the content. Virtual tables write their cached data at that time, and find damage.
-    /// That includes one which the open entry has written and then dropped.
+    /// Whether SQLite may reject the commit because of the content. Virtual tables write their cached data at that time, and may find
+    /// damage. This includes a virtual table that the open entry has written to and then dropped.
     /// </summary>
     internal bool MayRejectCommit => _schema.HasVirtualTables || _schema.HasWrittenVirtualTables;
 
@@ -156,8 +156,8 @@ internal sealed class DatabaseWriter : IDisposable
     internal string? Fault => _schema.Fault;
 
     /// <summary>
-    /// Whether the next entry may share the open one's commit. Not after schema changes or with virtual tables, whose state can depend on
-    /// the commits.
+    /// Whether the next entry may share the open one's commit. It may not after a schema change, or if there are virtual tables, whose
+    /// state can depend on when commits happen.
     /// </summary>
     internal bool MayShareCommit => !_schema.IsChangedByEntry && !_schema.HasVirtualTables;
 
@@ -304,7 +304,7 @@ internal sealed class DatabaseWriter : IDisposable
     /// On the leader, checks that an interactive transaction has the results that its client saw, if it is the open entry's next write.
     /// </summary>
     /// <param name="transaction">The transaction. Its statements for the log are updated.</param>
-    /// <param name="rights">Has the interruption, and the limit of result bytes for each statement.</param>
+    /// <param name="rights">Provides the interruption token, and the limit on result bytes for each statement.</param>
     /// <param name="limit">The time limit for all statements together.</param>
     /// <returns>Why it cannot be committed, or null. After a failure, check <see cref="TransactionLost"/>.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
@@ -367,13 +367,14 @@ internal sealed class DatabaseWriter : IDisposable
         EndWrite();
         interruption.ThrowIfCancellationRequested();
 
-        // An extension may have hidden the error. Then the outcome is not the write's, and must not count as a difference.
+        // An extension may have hidden the error. In that case the outcome is not the write's real outcome, and must not count as a
+        // difference.
         return _connection.WasRefused ? throw _connection.StorageFailed(SqliteErrors.Full) : outcome;
     }
 
     /// <summary>
     /// Before an entry's first write, discards the schema, statements and virtual tables in memory. If an effect depends on them in an
-    /// unknown way, the entry then has the same one on all nodes, and in a later restore.
+    /// unknown way, the entry then has the same effect on all nodes, and in a later restore.
     /// </summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void ResetConnection() => _schema.Forget();
@@ -438,7 +439,8 @@ internal sealed class DatabaseWriter : IDisposable
     {
         var index = _entry.Index;
 
-        // Without virtual tables, the clients may have their answers. Then an error is a bug, which must not cost their writes.
+        // Without virtual tables, the clients may already have been answered. An error is then a bug, and must not cause their writes to be
+        // lost.
         var mayBeRejected = MayRejectCommit;
         try
         {
@@ -537,7 +539,7 @@ internal sealed class DatabaseWriter : IDisposable
         var isBusy = _compactor.IsDue() && _compactor.Run();
         if (isBusy || Wal.HasUnusedSpace)
         {
-            // This makes the files smaller. After many steps at once, it would pause the writes for long.
+            // This makes the files smaller. If it ran only after many steps, it would pause writes for a long time.
             _ = Checkpoint();
         }
 
@@ -590,8 +592,8 @@ internal sealed class DatabaseWriter : IDisposable
     }
 
     /// <summary>
-    /// Releases the write lock after an unexpected exception. Only <see cref="Dispose"/> may follow, which would keep the lock if the
-    /// exception has leaked a statement.
+    /// Releases the write lock after an unexpected exception. Only <see cref="Dispose"/> may be called afterwards. On its own, that call
+    /// would keep the lock if the exception has leaked a statement.
     /// </summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void Abandon()
@@ -619,7 +621,9 @@ internal sealed class DatabaseWriter : IDisposable
         _connection.Dispose();
     }
 
-    /// <summary>The error for a statement that found damage, if this node does not replace its files, or not yet.</summary>
+    /// <summary>
+    /// The error for a statement that found damage, if this node is not going to replace its files, or has not done so yet.
+    /// </summary>
     internal static Failure Damaged(StorageFailedException e) =>
         new(
             FailureCode.SqlError,
@@ -650,7 +654,7 @@ internal sealed class DatabaseWriter : IDisposable
         Cluster?.Read();
     }
 
-    /// <summary>Executes statements of an interactive transaction. If they do not fit, the transaction is over.</summary>
+    /// <summary>Executes statements of an interactive transaction. If the disk has no room for them, the transaction is over.</summary>
     private StepOutcome RunSteps(WriteRights rights, Func<StepOutcome> run)
     {
         Require(_stage is not (WriterStage.EntryLost or WriterStage.Closed));
@@ -799,7 +803,7 @@ internal sealed class DatabaseWriter : IDisposable
         _transaction.Begin();
     }
 
-    /// <summary>Notes whether a write has taken its whole entry with it.</summary>
+    /// <summary>Records whether a failed write has rolled back its whole entry.</summary>
     private void EndWrite()
     {
         if (_stage == WriterStage.Entry && !_connection.InTransaction)
@@ -810,8 +814,10 @@ internal sealed class DatabaseWriter : IDisposable
         CheckStage();
     }
 
-    /// <summary>Removes an interactive transaction from the open entry. If one has rolled the entry back, executes it again.</summary>
-    /// <exception cref="ReplayMismatchException">The entry has another effect now. The caller rolls back.</exception>
+    /// <summary>
+    /// Removes an interactive transaction from the open entry. If the transaction has rolled the entry back, executes the entry again.
+    /// </summary>
+    /// <exception cref="ReplayMismatchException">The entry has a different effect now. The caller rolls back.</exception>
     private void Restore()
     {
         Suspend();
@@ -832,8 +838,8 @@ internal sealed class DatabaseWriter : IDisposable
     }
 
     /// <summary>
-    /// After a reset of the log's time, gives the records from the future a new time. Otherwise they would not expire, and a full store of
-    /// idempotency keys would delete the newest keys first.
+    /// After a reset of the log's time, updates the time of the records that are now in the future. Otherwise they would not expire, and a
+    /// full store of idempotency keys would delete the newest keys first.
     /// </summary>
     private void MoveRecordsBack(long timeMs)
     {
@@ -876,7 +882,7 @@ internal sealed class DatabaseWriter : IDisposable
     /// <summary>Checks that SQLite agrees with the stage, and that nothing is left of the statements that have just run.</summary>
     private void CheckStage()
     {
-        // An idle writer may have lost the file's lock in a call that failed. The next one takes it again.
+        // An idle writer may have lost the file's lock in a call that failed. The next call takes the lock again.
         var agrees = _stage == WriterStage.Idle || _connection.InTransaction == (_stage != WriterStage.EntryLost);
         Require(agrees, "This state of SQLite's transaction");
         Require(!_statements.HasScope, "An open execution scope");
@@ -921,7 +927,7 @@ internal sealed class DatabaseWriter : IDisposable
             _ => "it wrote different rows or definitions than on the leader",
         };
 
-        // Without their values, which do not belong into a log file.
+        // The statements are shown without their values, which do not belong in a log file.
         string[] statements =
         [
             .. write

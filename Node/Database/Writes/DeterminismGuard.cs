@@ -19,8 +19,8 @@ internal sealed class DeterminismGuard(Connection connection, WriterSchema schem
 
     private readonly InnerQueries _innerQueries = new(connection);
 
-    // SQLite compiles it again whenever the schema has changed or was discarded. The latter closes all virtual tables, and some rollbacks
-    // cause it without WriterSchema's knowledge.
+    // SQLite recompiles this statement whenever the schema has changed or was discarded. Discarding the schema closes all virtual tables,
+    // and some rollbacks do so without WriterSchema's knowledge.
     private readonly InternalStatement _useSchema = connection.CreateInternal("SELECT 1 FROM main.sqlite_master LIMIT 0");
     private int? _schemaGeneration;
     private List<string> _unwatchedTables = [];
@@ -93,7 +93,7 @@ internal sealed class DeterminismGuard(Connection connection, WriterSchema schem
             : null;
     }
 
-    /// <summary>Must be called after a statement, whatever its outcome is.</summary>
+    /// <summary>Must be called after a statement, regardless of its outcome.</summary>
     public void Release() => _innerQueries.End();
 
     public void Dispose() => _useSchema.Dispose();

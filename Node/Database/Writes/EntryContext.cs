@@ -2,7 +2,7 @@ using DistDb.Node.Commands;
 
 namespace DistDb.Node.Database.Writes;
 
-/// <summary>What statements executed for a log entry use from it.</summary>
+/// <summary>The values that a log entry provides to the statements that are executed for it.</summary>
 /// <param name="Index">Its position in the log, from 1.</param>
 /// <param name="TimeMs">The time for <c>'now'</c>, in milliseconds since 1970 UTC; from 1970 to the year 9999.</param>
 /// <param name="Seed">The seed for <c>random()</c> and <c>randomblob()</c>.</param>

@@ -26,7 +26,7 @@ internal sealed class EntryTransaction
     /// <summary>The file's writer.</summary>
     public DatabaseWriter Writer => _lease.Writer;
 
-    /// <summary>What statements use from the entry.</summary>
+    /// <summary>The values that the entry provides to its statements.</summary>
     public EntryContext Context { get; private set; }
 
     /// <summary>The file's entry before this one; 0 if there is none.</summary>
@@ -55,7 +55,10 @@ internal sealed class EntryTransaction
         Writer.Renumber(index);
     }
 
-    /// <summary>Returns a sentence if the file is not where the leader's was before this entry; otherwise null.</summary>
+    /// <summary>
+    /// Returns a sentence that describes the gap if the file is not at the position that the leader's file had before this entry; otherwise
+    /// null.
+    /// </summary>
     /// <param name="previous">The <see cref="WriteBatch.Previous"/> of the entry.</param>
     public string? FindGap(long previous) =>
         previous == Previous
@@ -84,7 +87,7 @@ internal sealed class EntryTransaction
         }
     }
 
-    /// <summary>Commits the file. That of the cluster has no virtual tables, so a rejected commit is a failure of the storage.</summary>
+    /// <summary>Commits the file. The cluster's file has no virtual tables, so a rejected commit is a failure of the storage.</summary>
     /// <inheritdoc cref="DatabaseSet.Commit" path="/exception"/>
     public void CommitFile()
     {

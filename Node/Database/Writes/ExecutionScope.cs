@@ -17,11 +17,11 @@ internal sealed record ExecutionScope(ExecutionMode Mode, WriteRights Rights, Ti
     /// <summary>The seed of <c>random()</c> and <c>randomblob()</c>.</summary>
     public ulong Seed { get; private init; }
 
-    /// <summary>The write's position in its entry, which gives it other random numbers than the rest of the entry.</summary>
+    /// <summary>The write's position in its entry, which gives it different random numbers from the rest of the entry.</summary>
     public int Ordinal { get; private init; }
 
     /// <summary>
-    /// The <see cref="ProtocolVersion"/> whose rules apply. Gates in the writer ask for this, never for the cluster's state.
+    /// The <see cref="ProtocolVersion"/> whose rules apply. Feature gates in the writer check this value, never the cluster's state.
     /// </summary>
     public int Protocol { get; private init; }
 

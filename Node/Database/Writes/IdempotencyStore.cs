@@ -23,8 +23,8 @@ internal sealed class IdempotencyStore(
 ) : IDisposable
 {
     /// <summary>
-    /// Copies the keys of a database that is being replaced, attached as <c>source</c>, without their results. The new content may have the
-    /// effect of such a write or not, so a repetition must neither report the old success nor be executed.
+    /// Copies the keys of a database that is being replaced, attached as <c>source</c>, without their results. The new content may or may
+    /// not contain the effect of such a write, so a retry must neither report the old success nor be executed.
     /// </summary>
     public const string CopyWithoutResults = $"""
         INSERT INTO main._distdb_requests SELECT key, fingerprint, entry_index, time_ms, x'' FROM source._distdb_requests;
@@ -77,8 +77,8 @@ internal sealed class IdempotencyStore(
 
     /// <summary>Looks up a write before it is executed.</summary>
     /// <returns>
-    /// Its first result; an error if the key belongs to another write or to replaced content, or its session has a later write; or null if
-    /// it is new.
+    /// The result of its first execution; an error if the key belongs to another write or to replaced content, or its session has a later
+    /// write; or null if it is new.
     /// </returns>
     public WriteOutcome? Find(WriteCommand command, EntryContext entry)
     {
@@ -102,7 +102,8 @@ internal sealed class IdempotencyStore(
         var results = _find.Blob(2);
         _find.Reset();
 
-        // Also for another write: clients take IdReused as proof that a transaction with this key is committed.
+        // This applies even if the key belongs to a different write, because clients take IdReused as proof that a transaction with this
+        // key is committed.
         if (results.Length == 0)
         {
             return new WriteOutcome.Failed(
@@ -240,7 +241,9 @@ internal sealed class IdempotencyStore(
     private static long NumberIn(byte[] fingerprint) =>
         fingerprint.Length > SHA256.HashSizeInBytes ? BinaryPrimitives.ReadInt64LittleEndian(fingerprint.AsSpan(^sizeof(long)..)) : 0;
 
-    /// <summary>Not <see cref="FailureCode.IdReused"/>, which proves a commit: this number may never have been executed.</summary>
+    /// <summary>
+    /// The code is not <see cref="FailureCode.IdReused"/>, which would prove a commit, because this number may never have been executed.
+    /// </summary>
     private static WriteOutcome.Failed Superseded(WriteCommand command, long last) =>
         new(
             new(

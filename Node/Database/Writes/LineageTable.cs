@@ -14,13 +14,15 @@ internal sealed class LineageTable(Connection connection)
     private const string BranchRow = "timeline_branch";
     private const string LacksMainRow = "lacks_main";
 
-    /// <summary>The name of a database follows.</summary>
+    /// <summary>The prefix of a row's name, which is followed by the name of a database.</summary>
     private const string OriginRow = "origin ";
 
     // The lineage after the open entry; null if that entry has not changed it.
     private Lineage? _changed;
 
-    /// <summary>The lineage as of the last commit. It has no timeline if that is simply the cluster's id, without a parent.</summary>
+    /// <summary>
+    /// The lineage as of the last commit. Its timeline is null if the timeline is simply the cluster's id, without a parent.
+    /// </summary>
     public Lineage Committed { get; private set; } = Lineage.None;
 
     /// <summary>Reads the lineage when the content is new.</summary>

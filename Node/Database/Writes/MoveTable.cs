@@ -66,7 +66,7 @@ internal sealed class MoveTable(Connection connection)
             _ => "is not being moved: the move was cancelled or completed. Nothing was changed",
         };
 
-        // Not FailureCode.Moved: a client would take that for the database of its connection.
+        // Do not use FailureCode.Moved, because a client would assume that it refers to the database of its own connection.
         return isAllowed ? null : new(FailureCode.Conflict, $"The database \"{name}\" {state}.");
 
         bool Is(Guid id, MoveState wanted) => move is not null && (move.Id, move.State) == (id, wanted);

@@ -6,7 +6,9 @@ namespace DistDb.Node.Database.Writes;
 /// <summary>Executes the part of an operation that changes the cluster's state; <see cref="DatabaseSet"/> does the rest.</summary>
 internal sealed class OperationExecutor(ClusterState state)
 {
-    /// <summary>Checks the limits for a new operation. One in the log is executed whatever the limits are now.</summary>
+    /// <summary>
+    /// Checks the limits for a new operation. An operation that is already in the log is executed regardless of the current limits.
+    /// </summary>
     /// <returns>Why it is rejected, or null.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public Failure? CheckLimits(Operation operation, EntryContext entry) =>
@@ -159,7 +161,10 @@ internal sealed class OperationExecutor(ClusterState state)
         return null;
     }
 
-    /// <summary>Adds what comes with a database from another cluster. It inherits no token from an earlier one with its name.</summary>
+    /// <summary>
+    /// Adds the state that arrives with a database from another cluster. The database inherits no tokens from an earlier database with the
+    /// same name.
+    /// </summary>
     private Failure? Receive(LoadDatabaseOperation load, EntryContext entry)
     {
         state.Tokens.RemoveDatabase(load.Name);

@@ -15,7 +15,7 @@ internal sealed class SavedQueryTable(Connection connection) : IDisposable
         "SELECT database, name, sql FROM _distdb_queries ORDER BY database, name"
     );
 
-    // All other queries, those of them in the same database, and the one that is replaced.
+    // Measures all other queries, the other queries in the same database, and the query that is being replaced.
     private readonly InternalStatement _measure = connection.CreateInternal(
         """
         SELECT count(*) FILTER (WHERE other), total(length) FILTER (WHERE other),

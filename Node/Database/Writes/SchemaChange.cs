@@ -20,7 +20,9 @@ internal sealed class SchemaChange(
     bool isLegacyAlterTable
 )
 {
-    /// <summary>Selects the parents of foreign keys and the table of an index, if their names begin with that of a virtual table.</summary>
+    /// <summary>
+    /// Selects the parents of foreign keys and the table of an index, if their names begin with the name of a virtual table.
+    /// </summary>
     private const string FindUsedVirtualTables = """
         SELECT used.name, v.name, v.sql
         FROM (
@@ -66,7 +68,7 @@ internal sealed class SchemaChange(
             failure ??= unreadable ?? (freesSpace ? null : CheckLeaderRules());
         }
 
-        // A check that was stopped may have come to another result than it would on a replica.
+        // A check that was stopped may have reached a different result than it would on a replica.
         return connection.Limit.Exceeded ?? failure ?? (connection.Limit.HasPassed ? SqliteErrors.Interrupted : null);
     }
 
@@ -88,8 +90,8 @@ internal sealed class SchemaChange(
     }
 
     /// <summary>
-    /// ANALYZE visits the tables in an order that depends on the internal ones. A write that reads the statistics would get another order
-    /// in a restore, whose file has created these tables last.
+    /// ANALYZE visits the tables in an order that depends on the internal ones. A write that reads the statistics would see a different
+    /// order after a restore, because a restored file creates the internal tables last.
     /// </summary>
     private Failure? SortStatistics() =>
         connection.RunForClient("INSERT INTO main.sqlite_stat1 SELECT * FROM main.sqlite_stat1 ORDER BY tbl, rowid")
@@ -159,7 +161,7 @@ internal sealed class SchemaChange(
 
     /// <summary>
     /// SQLite's result for a key to a virtual table depends on whether the connection has used that table before, so replicas could differ.
-    /// And an extension does not expect its own statements to have other effects.
+    /// In addition, an extension does not expect its own statements to have side effects.
     /// </summary>
     private bool UsesTableOfExtension()
     {

@@ -33,7 +33,9 @@ internal sealed class SizeLimit(Connection connection, long bytesMax) : IDisposa
                 + "rows or drop tables first."
         );
 
-    /// <summary>Begins to limit a write. Returns the size before it; null if it is not limited, like restores and the node's own.</summary>
+    /// <summary>
+    /// Begins to limit a write. Returns the size before it; null if it is not limited, as with restores and the node's own writes.
+    /// </summary>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public long? Begin(WriteCommand write)
     {

@@ -68,7 +68,7 @@ internal sealed class StatementExecutor(
     /// <summary>The client's counters after the last statement of the open scope; null if it has sent none.</summary>
     public SessionCounters? Counters => connection.Counters.Values;
 
-    /// <summary>Whether the connection has anything of an execution: a scope, its limits, or a client's permissions.</summary>
+    /// <summary>Whether the connection still has any state from an execution: a scope, its limits, or a client's permissions.</summary>
     public bool HasScope =>
         _scope is not null || connection.Limit is { IsBounded: true } or { IsArmed: true } || !connection.Authorizer.Bypass;
 
@@ -113,7 +113,7 @@ internal sealed class StatementExecutor(
         return null;
     }
 
-    /// <summary>Resets the settings and savepoints of a transaction, whatever its outcome is.</summary>
+    /// <summary>Resets the settings and savepoints of a transaction, regardless of its outcome.</summary>
     public void EndTransaction()
     {
         _savepoints.Clear();
@@ -150,7 +150,7 @@ internal sealed class StatementExecutor(
         var changesBefore = connection.Changes;
         if (!TryRunSpecial(run) && cache.TryGet(statement.Sql, out var prepared, out run.Failure))
         {
-            // Only the leader inspects a new statement with EXPLAIN (OpenedTables), and SQLite takes that for a write of no rows.
+            // Only the leader inspects a new statement with EXPLAIN (OpenedTables), and SQLite treats that as a write that changed no rows.
             connection.Counters.RestoreChanges(changesBefore);
             RunCompiled(run, prepared);
         }
@@ -266,8 +266,8 @@ internal sealed class StatementExecutor(
         var disk = DiskScope.Current;
         disk.Use = disk.Use is DiskUse.Write or DiskUse.Cleanup ? (OnlyDeletes ? DiskUse.Cleanup : DiskUse.Write) : disk.Use;
 
-        // Overwriting the freed pages needs as much space in the write-ahead log, and again in the statement journal. So a full disk
-        // could not drop a large table.
+        // Overwriting the freed pages needs as much space in the write-ahead log, and again in the statement journal. Without this
+        // exception, a large table could not be dropped on a full disk.
         var sparesDisk = freesSpace && disk.BytesLeft(connection.Disk, DiskUse.Temporary) < 2 * connection.Meter.CommittedBytes;
         var hasSavepoint = Scope.IsInteractive && !isRead;
         var (mark, spilledPageCount) = hasSavepoint ? (changes.Mark(), connection.SpilledPageCount) : default;
@@ -389,8 +389,9 @@ internal sealed class StatementExecutor(
     {
         if (run.Failure is { } failure && connection.InTransaction && connection.HasChangedMuchSince(spilledPageCount))
         {
-            // Not as a violated constraint: then clients of libSQL would assume ON CONFLICT ROLLBACK, and continue in autocommit mode.
-            // A statement from the log keeps its code, because nodes compare that, and what counts as much depends on their disks.
+            // Do not report a violated constraint, because libSQL clients would then assume ON CONFLICT ROLLBACK and continue in autocommit
+            // mode. A statement from the log keeps its error code, because nodes compare the codes, and the threshold for a large change
+            // depends on each node's disk.
             connection.RunInternal("ROLLBACK");
             run.Failure = failure with
             {
@@ -415,14 +416,14 @@ internal sealed class StatementExecutor(
 
     /// <summary>
     /// Executes a read of an open transaction with the permissions of a query, so that it may describe the schema and the connection. The
-    /// permissions last until the scope is closed, which has no other statement.
+    /// permissions last until the scope is closed, which contains no other statement.
     /// </summary>
     private void ReadUnlogged(RunningStatement run)
     {
         if (run.Statement.Sql.Contains(KnownPragmas.TableList, StringComparison.OrdinalIgnoreCase))
         {
             // Its result can depend on which views this connection has used (findings/sqlite-table-list-stops-at-broken-view.sh). The
-            // commit would take that for a conflict.
+            // commit would mistake that for a conflict.
             schema.Reload();
         }
 
@@ -448,13 +449,15 @@ internal sealed class StatementExecutor(
         run.Failure = FindOversizedStep() ?? run.Failure;
     }
 
-    // The guard's instance must not remember the queries that only a read may run.
+    // Uses a new InnerQueries instance, because the guard's instance must not remember queries that only a read may run.
     private Failure? RunUnlogged(RunningStatement run, PreparedStatement prepared) =>
         new InnerQueries(connection).Watch(prepared, () =>
             _runner.Run(prepared, run.Statement.Parameters, collectRows: true, out run.Result)
         );
 
-    /// <summary>The one end of every statement. It decides what the connection must forget, and which rowid the client sees.</summary>
+    /// <summary>
+    /// Every statement ends here. This method decides which state the connection must discard, and which rowid the client sees.
+    /// </summary>
     private StatementOutcome Finish(RunningStatement run)
     {
         var result = run.Failure is null ? AddKeys(run, run.Result ?? new(0, connection.LastInsertId, null)) : null;
@@ -462,8 +465,8 @@ internal sealed class StatementExecutor(
         {
             if (schema.HasVirtualTables)
             {
-                // They read the statistics and other tables' columns when they are opened. A replica that had not used them before this
-                // statement would see the new ones, and the leader the old ones.
+                // Virtual tables read the statistics and other tables' columns when they are opened. A replica that had not used them
+                // before this statement would see the new ones, and the leader the old ones.
                 schema.Reload();
             }
 
@@ -502,7 +505,7 @@ internal sealed class StatementExecutor(
             : new(result! with { LastInsertId = RowidForClient(run, result), Keys = null }, null, run.Kind);
     }
 
-    /// <summary>Whether SQLite's copy of the schema, or a virtual table, may now be in another state than on a replica.</summary>
+    /// <summary>Whether SQLite's copy of the schema, or a virtual table, may now be in a different state than on a replica.</summary>
     private bool MustForgetSchema(RunningStatement run) =>
         schema.IsTainted
         || run.Prepared?.Kind.ChangesSchema() == true
@@ -532,7 +535,8 @@ internal sealed class StatementExecutor(
         : result.LastInsertId;
 
     /// <summary>
-    /// SQLite keeps the last rowid of a failed statement. But one that has failed at a limit is not repeated, so it must not leave any.
+    /// SQLite keeps the last rowid of a failed statement. But a statement that failed because of a limit is not repeated, so it must not
+    /// leave a rowid behind.
     /// </summary>
     private SessionCounters? CountersAfter(RunningStatement run, Failure failure) =>
         Counters is { } counters && !JournalStep.DependsOnData(failure)

@@ -30,7 +30,9 @@ internal sealed record StoredToken(
     /// <inheritdoc cref="SharedLimit.ShareOf"/>
     public string? Share => SharedLimit.ShareOf(Id, Role);
 
-    /// <summary>Whether it may exceed the default time limits. A tenant may not, because long statements use what all share.</summary>
+    /// <summary>
+    /// Whether it may exceed the default time limits. A tenant may not, because long statements use up resources that all tenants share.
+    /// </summary>
     public bool MayTakeLong => Role >= TokenRole.Schema && Databases.Count == 0;
 
     /// <summary>The <see cref="Id"/> of the token with a hash.</summary>
@@ -51,7 +53,7 @@ internal sealed record StoredToken(
     /// <summary>Describes it for another cluster, where it expires at the same time.</summary>
     public Arrival.Token ToArriving() => new(new(Name, Role, Databases, ExpiresMs - CreatedMs, Hash, MustBeFirst: false), CreatedMs);
 
-    /// <summary>Whether it is an admin's that never expires. A cluster with tokens always has one.</summary>
+    /// <summary>Whether this is an admin token that never expires. A cluster that has tokens always has such a token.</summary>
     public bool IsLasting => Role == TokenRole.Admin && ExpiresMs is null;
 
     /// <summary>The rule that it violates, without a full stop, or null. The same rules apply to the API, backups and moves.</summary>
@@ -74,7 +76,7 @@ internal sealed record StoredToken(
     /// <summary>Whether it has expired.</summary>
     public bool HasExpired(DateTimeOffset now) => now.ToUnixTimeMilliseconds() >= ExpiresMs;
 
-    /// <summary>Whether it gives access to the database that has a name now. A drop removes the name from all tokens.</summary>
+    /// <summary>Whether it gives access to the database that currently has this name. A drop removes the name from all tokens.</summary>
     public bool MayUse(string database) => Databases.Count == 0 || Databases.Contains(database);
 
     /// <summary>The error for a database that it gives no access to.</summary>

@@ -73,7 +73,7 @@ internal sealed class TableRepacker(Connection connection)
         connection.ForgetSchema();
         var failure = run();
 
-        // Also after a failure. An interactive transaction continues, and its next write must not miss the indexes.
+        // Restore the indexes even after a failure. An interactive transaction continues, and its next write must not miss the indexes.
         if (connection.InTransaction)
         {
             connection.EditSchema($"INSERT INTO main.sqlite_master(rowid, {Columns}) SELECT * FROM {SavedIndexes}");
@@ -122,7 +122,8 @@ internal sealed class TableRepacker(Connection connection)
     /// <summary>The columns from which a table's rows can be inserted again, as SQL; null if that is not possible.</summary>
     private List<string>? FindColumns(ChangedTable table, string name)
     {
-        // An insert would compute generated columns again. That can fail, and JSON functions can have other results for stored values.
+        // An insert would compute generated columns again. That can fail, and JSON functions can return different results for stored
+        // values.
         if (connection.ReadTexts("SELECT name FROM temp.pragma_table_xinfo(?1) WHERE hidden <> 0", table.Name).Count > 0)
         {
             return null;

@@ -53,14 +53,14 @@ internal sealed class TokenSet
     /// <summary>The number of database names in all tokens together.</summary>
     public int GrantCount => _byDatabase.Count;
 
-    /// <summary>The tokens that name a database, sorted by name.</summary>
+    /// <summary>The tokens that list a database, sorted by name.</summary>
     public IEnumerable<StoredToken> For(string database) =>
         _byDatabase.From(database).TakeWhile(e => e.Key == database).Select(e => e.Token!);
 
     /// <summary>The tokens that give access to one database and no other.</summary>
     public IEnumerable<StoredToken> OnlyFor(string database) => For(database).Where(token => token.Databases.Count == 1);
 
-    /// <summary>These tokens and further ones, which replace those with their names.</summary>
+    /// <summary>Returns these tokens plus additional ones, which replace any tokens with the same names.</summary>
     public TokenSet With(params IEnumerable<StoredToken> tokens)
     {
         List<StoredToken> added = [.. tokens.DistinctBy(token => token.Name)];
@@ -70,7 +70,7 @@ internal sealed class TokenSet
         return new(byName.ToImmutable(), rest._byId.With(added), rest._byDatabase.With(added), rest._byExpiry.With(added));
     }
 
-    /// <summary>These tokens without those that have some names.</summary>
+    /// <summary>Returns these tokens without the ones that have the given names.</summary>
     public TokenSet Except(params IEnumerable<string> names)
     {
         List<StoredToken> removed = [.. names.Distinct().Select(FindByName).OfType<StoredToken>()];

@@ -9,13 +9,17 @@ namespace DistDb.Node.Database.Writes;
 /// </summary>
 internal sealed class TokenTable(Connection connection) : IDisposable
 {
-    /// <summary>Maximum number of tokens: four for each of the most databases. Each node keeps all of them in memory.</summary>
+    /// <summary>
+    /// Maximum number of tokens: four for each database at the maximum number of databases. Each node keeps all of them in memory.
+    /// </summary>
     public const int CountMax = 200_000;
 
     /// <summary>The highest <see cref="TokenSet.GrantCount"/>. A restore puts all tokens into one entry, and peers accept 64 MiB.</summary>
     public const int GrantCountMax = 400_000;
 
-    /// <summary>For a day, the client of an expired token is informed of that reason, and operators can see the token.</summary>
+    /// <summary>
+    /// An expired token is kept for a day, so that its client is told that it has expired, and operators can still see it.
+    /// </summary>
     private const long ExpiredKeptMs = 24 * 60 * 60 * 1000;
 
     /// <summary>A new token deletes up to this many expired ones, so that a backlog shrinks, and each entry stays short.</summary>
@@ -60,8 +64,8 @@ internal sealed class TokenTable(Connection connection) : IDisposable
     }
 
     /// <summary>
-    /// Checks tokens before they enter the log. A token with the id of another one would get that one's rights wherever a request is
-    /// checked again. Only the leader calls this, so the checks can change without a new protocol version.
+    /// Checks tokens before they enter the log. A token with the same id as another token would get the other token's rights wherever a
+    /// request is checked again. Only the leader calls this, so the checks can change without a new protocol version.
     /// </summary>
     /// <param name="tokens">The new tokens.</param>
     /// <param name="replaced">The database whose tokens they replace, or null.</param>
@@ -77,7 +81,7 @@ internal sealed class TokenTable(Connection connection) : IDisposable
                 return new(FailureCode.BadRequest, $"A token is invalid. {fault}. Nothing was done.");
             }
 
-            // With the same name too, the error about that name is clearer.
+            // If the name is the same too, the error about the duplicate name is clearer.
             if (!ids.Add(token.Id) || (others.FindById(token.Id) is { } twin && twin.Name != token.Name))
             {
                 return new(

@@ -16,8 +16,8 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
     private List<JournalStep> _steps = [];
     private int _readCount;
 
-    // The last inserted rowid as the last execution has left it. Once a step has left a known one, the client's value is ignored: the row
-    // may have got another id since, and the old one may belong to another client's row.
+    // The last inserted rowid after the most recent execution. Once a step has set a known rowid, the client's value is ignored: the row
+    // may have received a different id since, and the old id may belong to another client's row.
     private long? _rowid;
     private bool _ownsRowid;
 
@@ -28,7 +28,7 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
             "The transaction's statements had a different result when they were repeated. It was rolled back; run it again."
         );
 
-    /// <summary>The error if another client has written after a transaction has got the write lock.</summary>
+    /// <summary>The error if another client has written after a transaction has acquired the write lock.</summary>
     internal static Failure Overtaken { get; } =
         new(
             FailureCode.TransactionLost,
@@ -44,7 +44,7 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
                 + "failed or was not confirmed. It was rolled back; discard what it has read, and run it again from the beginning."
         );
 
-    /// <summary>Its time and random seed. The time moves on when its statements are repeated after other writes.</summary>
+    /// <summary>Its time and random seed. The time advances when its statements are repeated after other writes.</summary>
     public TransactionContext Context { get; set; } = context;
 
     public TransactionRules Rules => rules;
@@ -68,8 +68,9 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
     public string? CommitKey { get; set; }
 
     /// <summary>
-    /// Whether it cannot commit in a group. That is so if it violates a deferred foreign key, because its commit then fails and leaves it
-    /// open. It is also so after a write to a virtual table, which the leader can undo only together with all earlier members.
+    /// Whether the transaction cannot commit in a group. This is the case if it violates a deferred foreign key, because its commit then
+    /// fails and leaves it open. It is also the case after a write to a virtual table, which the leader can undo only together with all
+    /// earlier members.
     /// </summary>
     public bool MustCommitAlone { get; set; }
 
@@ -120,7 +121,7 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
     /// <summary>The reads of a pinned transaction are never compared again, unless it must leave a group.</summary>
     private bool NeedsReads => !IsPinned || Predecessor is not null;
 
-    /// <summary>On the leader, the journal that a commit has brought. It can be compared and committed, but not continued.</summary>
+    /// <summary>On the leader, the journal that arrived with a commit. It can be compared and committed, but not continued.</summary>
     public static TransactionJournal Of(CommitRequest commit) =>
         new(commit.Context, commit.Rules)
         {
@@ -145,7 +146,7 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
         _readCount++;
     }
 
-    /// <summary>The transaction has got the write lock at an entry, or its group has been committed in that entry.</summary>
+    /// <summary>Notes that the transaction acquired the write lock at an entry, or its group has been committed in that entry.</summary>
     public void Pin(long position)
     {
         MustCompare |= _steps.Count > 0 && (position > Position || Predecessor is not null);
@@ -197,7 +198,7 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
     internal UInt128 DigestOf(StatementResult? result, Failure? failure, InteractiveStatementKind kind) =>
         JournalStep.DigestOf(result, failure, withId: !rules.HidesIds && kind == InteractiveStatementKind.Write);
 
-    /// <summary>All steps had the same results on another content.</summary>
+    /// <summary>Notes that all steps had the same results on different content.</summary>
     /// <param name="steps">The steps, with the rowids that they had there.</param>
     /// <param name="lastInsertId">The last rowid that they have inserted.</param>
     /// <param name="rowid">The connection's last inserted rowid after them.</param>
@@ -216,7 +217,7 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
         }
     }
 
-    /// <summary>The error if the step at a position has another result now.</summary>
+    /// <summary>The error if the step at a position has a different result now.</summary>
     internal Failure Conflict(int position)
     {
         ConflictPosition = position;

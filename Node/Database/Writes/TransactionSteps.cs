@@ -4,7 +4,8 @@ namespace DistDb.Node.Database.Writes;
 
 /// <summary>
 /// Executes the statements of an open interactive transaction, for its client or again (docs/adr/0061). It has no state:
-/// <see cref="DatabaseWriter"/> has begun a savepoint for the transaction, and rolls that back if a result says that it is over.
+/// <see cref="DatabaseWriter"/> has begun a savepoint for the transaction, and rolls the savepoint back if a result says that the
+/// transaction is over.
 /// </summary>
 internal sealed class TransactionSteps(Connection connection, WriterTransaction writerTransaction, StatementExecutor statements)
 {
@@ -31,7 +32,7 @@ internal sealed class TransactionSteps(Connection connection, WriterTransaction 
     }
 
     /// <summary>Executes the statements for the log on the content on which they have succeeded before.</summary>
-    /// <param name="rights">Has the interruption.</param>
+    /// <param name="rights">Provides the interruption token.</param>
     /// <returns>Why that failed, or null.</returns>
     public Failure? Repeat(TransactionJournal transaction, WriteRights rights)
     {
@@ -51,16 +52,17 @@ internal sealed class TransactionSteps(Connection connection, WriterTransaction 
         return new WriteEffect(rowsAffected, connection.LastInsertId) == transaction.Effect ? null : TransactionJournal.Irreproducible;
     }
 
-    /// <summary>Executes all steps on a new content, and compares their results with those that the client saw.</summary>
+    /// <summary>Executes all steps on new content, and compares their results with those that the client saw.</summary>
     /// <param name="timeMs">The time of the content's last entry, in milliseconds since 1970 UTC.</param>
-    /// <param name="rights">Has the interruption, and the limit of result bytes for each statement.</param>
+    /// <param name="rights">Provides the interruption token, and the limit on result bytes for each statement.</param>
     /// <param name="limit">The time limit for all of them.</param>
     /// <returns>Why that failed, or null.</returns>
     public Failure? Compare(TransactionJournal transaction, long timeMs, WriteRights rights, TimeSpan limit)
     {
         if (!transaction.IsPinned && timeMs > transaction.Context.TimeMs)
         {
-            // It now follows those writes. With its old time, a client that polls for rows after the newest timestamp would miss its rows.
+            // The transaction now comes after those writes. If it kept its old time, a client that polls for rows after the newest
+            // timestamp would miss the transaction's rows.
             transaction.MoveTo(timeMs);
         }
 

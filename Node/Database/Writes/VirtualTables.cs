@@ -10,7 +10,7 @@ namespace DistDb.Node.Database.Writes;
 /// </summary>
 internal sealed class VirtualTables
 {
-    /// <summary>Selects a client's table or view that FTS3 would take for its own.</summary>
+    /// <summary>Selects a client's table or view that FTS3 would mistake for its own.</summary>
     private const string FindForeignStatistics = """
         SELECT name FROM sqlite_schema WHERE type IN ('table', 'view') AND name = ?1 || '_stat' COLLATE NOCASE AND sql NOT IN (
             printf('CREATE TABLE %Q(id INTEGER PRIMARY KEY, value BLOB)', ?1 || '_stat'),
@@ -27,7 +27,7 @@ internal sealed class VirtualTables
     {
         _connection = connection;
 
-        // Only they have no pages.
+        // Only virtual tables have no pages.
         using var find = connection.CreateInternal("SELECT name, sql FROM sqlite_schema WHERE type = 'table' AND rootpage = 0");
         while (find.Step())
         {
@@ -87,7 +87,7 @@ internal sealed class VirtualTables
     }
 
     /// <summary>
-    /// Must be called after a statement has written to virtual tables. Has them write their cached data now, so that savepoints and the
+    /// Must be called after a statement has written to virtual tables. Makes them write their cached data now, so that savepoints and the
     /// commit have nothing left to do.
     /// </summary>
     /// <returns>Why the statement fails, or null.</returns>
@@ -104,7 +104,7 @@ internal sealed class VirtualTables
         return _connection.RunForClient("SAVEPOINT flush") ?? _connection.RunForClient("RELEASE flush");
     }
 
-    /// <summary>Only an imported file can have it. FTS3 creates its statistics only when it needs them.</summary>
+    /// <summary>Only an imported file can contain this setting. FTS3 creates its statistics only when it needs them.</summary>
     private bool HasStoredAutomerge(string table) =>
         $"SELECT 1 FROM main.{SqlName.Quote(table + "_stat")} WHERE id = 2 AND value <> 0" is var find
         && _connection.FindCompileError(find) is null

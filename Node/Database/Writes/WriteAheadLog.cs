@@ -3,15 +3,18 @@ using DistDb.Node.Disk;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// Keeps a database's write-ahead log small. SQLite begins the log again only at a moment when no read uses it, so reads that overlap, even
-/// short ones, make it grow for ever (https://sqlite.org/wal.html#avoiding_excessively_large_wal_files). Members that do checkpoints
-/// require that no transaction is open.
+/// Keeps a database's write-ahead log small. SQLite restarts the log only at a moment when no read uses it, so reads that overlap, even
+/// short ones, make it grow forever (https://sqlite.org/wal.html#avoiding_excessively_large_wal_files). Members that do checkpoints require
+/// that no transaction is open.
 /// </summary>
 internal sealed class WriteAheadLog(Connection connection)
 {
     private const int PageBytes = 4096;
 
-    /// <summary>A database that is closed between its writes reads its log at each opening, so that is copied at this many pages.</summary>
+    /// <summary>
+    /// A database that is closed between writes reads its write-ahead log every time it is opened, so such a log is checkpointed at this
+    /// many pages.
+    /// </summary>
     private const int ReopenedPagesMax = 100;
 
     /// <summary>How long writes wait for reads to end, in each of the <see cref="RestartRounds"/>. Most take a millisecond.</summary>
@@ -25,7 +28,8 @@ internal sealed class WriteAheadLog(Connection connection)
 
     /// <summary>
     /// The pages in the log at which a commit also does a checkpoint, which delays it. With SQLite's default of 1,000, that is more than
-    /// one write in a hundred. It is random, so that not all nodes do it at the same entry: then no majority would be fast.
+    /// one write in a hundred. It is random, so that the nodes do not all checkpoint at the same entry, which would slow down every
+    /// majority.
     /// </summary>
     private readonly int _checkpointPages = 3_000 + (int)connection.Runtime.NextRandom(2_000);
 
@@ -43,7 +47,10 @@ internal sealed class WriteAheadLog(Connection connection)
     /// <summary>Whether reads have kept the log from restarting for so long that <see cref="Restart"/> is due.</summary>
     public bool IsHeldUp => ExcessBytes - _triedAtBytes >= connection.WalBytesKept;
 
-    /// <summary>Whether that has gone on for so long that clients' reads must end: the log could hold the whole database.</summary>
+    /// <summary>
+    /// Whether the log has been held up for so long that clients' reads must be aborted, because the log could hold the whole database by
+    /// now.
+    /// </summary>
     public bool IsTooLarge => ExcessBytes >= connection.Meter.CommittedBytes || ThreatensDisk;
 
     /// <summary>Whether the disk has little room left for it, so that even backups, snapshots and comparisons must end.</summary>
@@ -54,8 +61,8 @@ internal sealed class WriteAheadLog(Connection connection)
         connection.Meter.WalBytes > (connection.Disk.Room.BytesFor(DiskUse.Temporary) > 0 ? connection.WalBytesKept : 0);
 
     /// <summary>
-    /// Whether the database may be closed now. Without checksums, it stays open until its next checkpoint: in a closed file with a log,
-    /// only they tell another program's write from its copy of that log.
+    /// Whether the database may be closed now. Without checksums, it stays open until its next checkpoint. In a closed file with a log,
+    /// only checksums can show whether another program has written to the file or has merely checkpointed the log.
     /// </summary>
     public bool MayClose => !HasUncopiedPages || connection.HasChecksums;
 
@@ -63,7 +70,7 @@ internal sealed class WriteAheadLog(Connection connection)
 
     private long UsedBytes => (long)connection.WalPageCount * PageBytes;
 
-    /// <summary>The bytes that were added since the log should have restarted. A single large write is no excess.</summary>
+    /// <summary>The bytes that were added since the log should have restarted. A single large write does not count as excess.</summary>
     private long ExcessBytes => _due is var (count, bytes) && count == connection.Meter.RestartCount ? UsedBytes - bytes : 0;
 
     /// <summary>Does a checkpoint if one is due. SQLite's automatic ones would ignore a failed sync.</summary>

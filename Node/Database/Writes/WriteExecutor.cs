@@ -161,7 +161,7 @@ internal sealed class WriteExecutor(
             : GeneratedKeys.Compare(command, results, "It was already executed with this result, by another request with the same id.");
 
     /// <summary>Stores a write's results if it has an idempotency key.</summary>
-    /// <param name="hash">What the stored results add to the write's hash. A repetition may get them from any node.</param>
+    /// <param name="hash">What the stored results add to the write's hash. A retry may get them from any node.</param>
     /// <returns>Why the write must fail, or null.</returns>
     private Failure? Remember(EntryContext entry, WriteCommand command, StatementResult[] results, long bytesMax, out ulong hash)
     {
@@ -245,7 +245,9 @@ internal sealed class WriteExecutor(
         return new WriteOutcome.Succeeded([new(0, 0, null)], default) { Logged = [StatisticsUpdate.AnalysisOf(tables)] };
     }
 
-    /// <summary>The leader and the replicas share this path, so that they write the same. Only the leader may refuse the result.</summary>
+    /// <summary>
+    /// The leader and the replicas share this path, so that they write the same data. Only the leader may refuse the result.
+    /// </summary>
     private WriteOutcome ExecuteStatements(EntryContext entry, WriteCommand command, int ordinal, ExecutionScope scope)
     {
         var (rights, isProposal) = (scope.Rights, scope.Mode == ExecutionMode.Proposal);

@@ -15,7 +15,7 @@ internal abstract record WriteOutcome
         /// <summary>The kind of write; null for an operation or an epoch start.</summary>
         public StatementSummary? Summary { get; init; }
 
-        /// <summary>The statements that enter the log instead of the write's own; null for those.</summary>
+        /// <summary>The statements that are logged instead of the write's own statements; null to log the write's own.</summary>
         public IReadOnlyList<Statement>? Logged { get; init; }
 
         /// <summary>Whether it is a transaction whose statements only read.</summary>

@@ -44,7 +44,7 @@ internal readonly record struct WriteRights(bool MayChangeSchema, TokenRole Role
 
     /// <summary>
     /// Called if SQLite finds the database damaged during the write. Returns whether the node keeps its files, so that only this write
-    /// fails. Null for false.
+    /// fails. Null is treated as false.
     /// </summary>
     public Func<StorageFailedException, bool>? KeepsDamaged { get; init; }
 }

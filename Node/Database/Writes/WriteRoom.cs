@@ -12,26 +12,32 @@ internal sealed class WriteRoom(Connection connection, WriterTransaction transac
 {
     /// <summary>
     /// SQLite keeps up to 8 MiB of changed pages in memory, and each may cost twice. With four times that left, the commit is sure to fit
-    /// beside those of other lanes. With less, the pages are written early, which is slower, but counts them.
+    /// together with the commits of other lanes. With less room, the pages are written early, which is slower, but ensures that they are
+    /// counted.
     /// </summary>
     private const long AmpleBytes = 64 << 20;
 
-    /// <summary>A longer <c>DELETE</c> adds data itself, to the log. It could take the reserve without deleting a row.</summary>
+    /// <summary>
+    /// A <c>DELETE</c> that is longer than this adds significant data to the log itself, and could use up the reserve without deleting a
+    /// row.
+    /// </summary>
     private const long CleanupBytesMax = 32 << 10;
 
-    /// <summary>An offline write is stored in the outbox and its write-ahead log, and later needs room in the log beside both.</summary>
+    /// <summary>
+    /// An offline write is stored in the outbox and its write-ahead log, and later needs room in the log in addition to both.
+    /// </summary>
     private const int OfflineFactor = 3;
 
     /// <summary>Executes a new write, or statements of an interactive transaction.</summary>
-    /// <param name="rights">Has the room of the majority.</param>
+    /// <param name="rights">Provides the free disk space of the majority.</param>
     /// <param name="run">Executes it. Returns the bytes that it adds to the log; null if it will not be committed now.</param>
-    /// <returns>Why it does not fit, or null. In the first case, the whole SQLite transaction was rolled back.</returns>
+    /// <returns>Why it does not fit, or null. If it does not fit, the whole SQLite transaction was rolled back.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public Failure? Run(WriteRights rights, Func<long?> run)
     {
         var meter = connection.Meter;
 
-        // An outbox must leave room to be submitted, or its node would wait for ever.
+        // An outbox must leave room to be submitted, or its node would wait forever.
         using var scope = new DiskScope(rights.IsTentative ? DiskUse.Temporary : DiskUse.Write)
         {
             // The follower needs room for the open transactions of other databases too.

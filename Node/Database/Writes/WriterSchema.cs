@@ -8,7 +8,7 @@ namespace DistDb.Node.Database.Writes;
 /// Keeps track of the schema while writes change it or are rolled back. It discards everything that was derived from the previous schema,
 /// and rejects definitions that could make later writes fail inside SQLite.
 /// </summary>
-/// <param name="changes">Has the definitions of the changed tables.</param>
+/// <param name="changes">Holds the definitions of the changed tables.</param>
 /// <param name="foreignKeys">Whether the database enforces foreign keys.</param>
 internal sealed class WriterSchema(Connection connection, StatementCache cache, ChangeCapture changes, bool foreignKeys) : IDisposable
 {
@@ -28,7 +28,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
 
     /// <summary>
     /// Whether the open transaction has written to a virtual table. Such tables keep settings and counters in memory, which affect what
-    /// they store later, and which a rollback does not restore (findings/sqlite-fts5-state-in-connection.sh). So they are opened again
+    /// they store later, and which a rollback does not restore (findings/sqlite-fts5-state-in-connection.sh). They are therefore reopened
     /// after a rollback. A rollback that replicas do not repeat must include the whole transaction, because extensions may write at its
     /// commit.
     /// </summary>
@@ -152,7 +152,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
         );
     }
 
-    /// <summary>Has full-text tables write their cached data, as at each savepoint.</summary>
+    /// <summary>Makes full-text tables write their cached data, as at each savepoint.</summary>
     public void FlushVirtualTables()
     {
         _flush.Run();
@@ -167,7 +167,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
         _virtualTables = null;
     }
 
-    /// <summary>Within a write, has SQLite read the schema again after it was changed or rolled back.</summary>
+    /// <summary>Within a write, makes SQLite read the schema again after it was changed or rolled back.</summary>
     public void Reload()
     {
         // This makes full-text tables write their cached data before they are reopened with the new schema.
@@ -237,7 +237,8 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
 
     /// <summary>
     /// Readers load statistics only with the schema, and ANALYZE does not change the schema's version, so they would keep their old plans.
-    /// A new version also makes the writer load its schema, so this waits for the end of the write, where every release does that.
+    /// A new version also makes the writer load its schema, so this waits for the end of the write, where every release of DistDb reloads
+    /// the schema anyway.
     /// </summary>
     private void PublishStatistics() =>
         connection.EditSchema(FormattableString.Invariant($"PRAGMA schema_version = {unchecked((int)ReadVersion() + 1)}"));

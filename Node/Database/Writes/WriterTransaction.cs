@@ -46,7 +46,7 @@ internal sealed class WriterTransaction(Connection connection, WriteAheadLog wal
         _isOpen = true;
         _totalChanges = connection.TotalChanges;
 
-        // It changes with every commit of another connection.
+        // The data version changes whenever another connection commits.
         _ = _readDataVersion.Step();
         var version = _readDataVersion.Integer(0);
         _readDataVersion.Reset();
@@ -76,7 +76,7 @@ internal sealed class WriterTransaction(Connection connection, WriteAheadLog wal
         {
             _rollback.Run();
 
-            // After a refused write, SQLite discards its cache also in this rollback; see Begin.
+            // After a refused write, SQLite also discards its cache in this rollback; see Begin.
             _isOpen = connection.WasRefused;
         }
     }
