@@ -3,7 +3,6 @@ using System.CommandLine.Parsing;
 using System.Text.RegularExpressions;
 using DistDb.Data;
 using DistDb.Data.Core;
-using DistDb.Node.Api;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Tls;
 using DistDb.Tools.NodeCommands;

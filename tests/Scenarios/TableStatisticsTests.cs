@@ -173,7 +173,9 @@ public sealed class TableStatisticsTests
 
         async Task<string?> SendAsync(string sql) =>
             isInTransaction
-                ? (await transaction.RunAsync(ScenarioCluster.Sql(sql), limit, default)).Result!.Rows?.Rows.FirstOrDefault()?[0].ToString()
+                ? (await transaction.RunAsync(ScenarioCluster.Sql(sql), limit, default))
+                    .Result!.Rows?.Rows.ElementAtOrDefault(0)
+                    ?[0].ToString()
                 : (await ReadAsync(cluster, 1, sql)).FirstOrDefault();
     }
 
