@@ -98,18 +98,22 @@ public sealed class NonDeterministicWriteTests
         (await ValuesAsync(cluster, 2, "SELECT n FROM t")).Should().Equal(rows);
     }
 
-    [Scenario]
-    public async Task A_tenant_cannot_cause_copies_and_verifications_without_pause()
+    /// <param name="pauseMs">With a short pause, the next write already differs when a new copy is compared to confirm it.</param>
+    [ScenarioTheory]
+    [InlineData(300)]
+    [InlineData(20)]
+    public async Task A_tenant_cannot_cause_copies_and_verifications_without_pause(int pauseMs)
     {
         await using var cluster = await StartAsync(hasExtension: true);
 
-        for (var count = 0; count < 100; count++)
+        for (var start = cluster.Time.GetTimestamp(); cluster.Time.GetElapsedTime(start) < TimeSpan.FromSeconds(30); )
         {
             await DoAsync(cluster, 0, "b", "UPDATE t SET n = n + 1 + (machine() = 2)");
-            await Task.Delay(TimeSpan.FromMilliseconds(300), cluster.Time);
+            await Task.Delay(TimeSpan.FromMilliseconds(pauseMs), cluster.Time);
         }
 
-        cluster.Messages.Count(message => message.Contains("the copy is installed")).Should().BeInRange(2, 6);
+        // With pauses that double from a second on, the leader begins five comparisons, and each may be followed by a failed confirmation.
+        cluster.Messages.Count(message => message.Contains("the copy is installed")).Should().BeInRange(2, 10);
         cluster.Messages.Count(message => message.Contains("Verified ")).Should().BeLessThan(15, "each of three nodes logs each one");
     }
 

@@ -44,6 +44,9 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     // When the databases with a known difference are examined next, and the pause after that.
     private readonly Dictionary<string, (long AtMs, long PauseMs)> _repetitions = [];
 
+    // When the copy of each bad database is examined, and the pause for the next copy if that one is bad too.
+    private readonly Dictionary<string, (long AtMs, long PauseMs)> _copies = [];
+
     // When the current examination began.
     private long? _examiningSinceMs;
     private long? _demandedAtMs;
@@ -123,8 +126,7 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     /// <summary>The database to examine now, or null. <see cref="Examined"/> must follow.</summary>
     public string? TakeSuspect(long nowMs)
     {
-        // The pause protects against clients. It must not delay the end of a repair.
-        if (_examiningSinceMs is not null || _suspects.FirstOrDefault(s => _bad.Contains(s) || nowMs >= _examineAtMs) is not { } name)
+        if (_examiningSinceMs is not null || _suspects.FirstOrDefault(IsDue) is not { } name)
         {
             return null;
         }
@@ -132,6 +134,10 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
         _suspects.Remove(name);
         _examiningSinceMs = nowMs;
         return name;
+
+        // The pause after a suspicion protects against clients. It must not delay the end of a repair.
+        bool IsDue(string database) =>
+            _bad.Contains(database) ? !_copies.TryGetValue(database, out var copy) || nowMs >= copy.AtMs : nowMs >= _examineAtMs;
     }
 
     /// <summary>The database that needs a verdict and should be examined now, or null. <see cref="Examined"/> must follow.</summary>
@@ -184,6 +190,9 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     /// <param name="needsAll">Whether the other databases must be verified in any case.</param>
     public void Replaced(string database, long nowMs, bool needsAll = false)
     {
+        // A tenant's next write can spoil each copy before it is confirmed, and the examination would then order the next copy at once.
+        var pauseMs = _copies.GetValueOrDefault(database).PauseMs;
+        _copies[database] = (nowMs + pauseMs, Math.Clamp(2 * pauseMs, RepetitionMinMs, RepetitionMaxMs));
         _bad.Add(database);
         _suspects.Add(database);
         _confirmed.Remove(database);
@@ -248,6 +257,7 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
         if (verdict.Health == ComparisonVerdict.Healthy && !_bad.Contains(database))
         {
             _confirmed.Add(database);
+            _copies.Remove(database);
         }
         else if (result.HasFindings)
         {
@@ -266,6 +276,7 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     {
         var hasPassed = isOfContent && result is { Scope: VerificationScope.All, ChecksIndexes: true };
         _bad.RemoveWhere(bad => !exists(bad) || (hasPassed && result.HealthOf(self) == ComparisonVerdict.Healthy));
+        _copies.Keys.Except(_bad).ToList().ForEach(database => _copies.Remove(database));
         _suspects.UnionWith(_bad);
         isOfContent &= _bad.Count == 0;
         Plan(result, isOfContent, nowMs);
