@@ -97,6 +97,9 @@ public sealed class TableStatisticsTests
         await RunAsync(cluster, "CREATE TABLE t(a UNIQUE, b)", Insert("t", 20, "-i, zeroblob(3900)"), Insert("t", 30_000, "i, 0"));
         await ReadAsync(cluster, 0, "PRAGMA optimize");
         await RunAsync(cluster, Insert("t", 1, "0, 0"));
+
+        // A write is acknowledged before it is applied, but a read waits for it.
+        await ReadAsync(cluster, 0, "SELECT count(*) FROM t");
         var position = cluster[0].Replica.Databases.PositionOf("main");
 
         await ReadAsync(cluster, 0, "PRAGMA optimize");
