@@ -45,8 +45,8 @@ internal sealed record MaintenanceOptions
             .Add(
                 "--verify-every",
                 SettingGroup.Replication,
-                "Interval for comparing the changed databases of all nodes, such as 1h or 30m; 0 disables all automatic comparisons, "
-                    + "including the one after startup.",
+                "Interval for comparing the changed databases of all nodes, such as 1h or 30m; 0 disables these regular comparisons, "
+                    + "and the one after startup.",
                 SettingValues.Interval(TimeSpan.FromSeconds(1)),
                 options => options.VerifyInterval,
                 (options, value) => options with { VerifyInterval = value }

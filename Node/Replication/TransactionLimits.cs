@@ -74,7 +74,7 @@ internal sealed record TransactionLimits
             .Add(
                 "--transaction-timeout",
                 SettingGroup.Replication,
-                "Roll back a transaction that blocks other clients after this long, unless its client sends keep-alives.",
+                "Roll back a transaction that has been open for this long and blocks other clients, unless its client sends keep-alives.",
                 SettingValues.Duration(TimeSpan.FromMilliseconds(1), TimeSpan.FromDays(1)),
                 options => options.Timeout,
                 (options, value) => options with { Timeout = value }

@@ -108,10 +108,7 @@ internal static class InitTool
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
         {
-            throw new ToolException(
-                $"{e.Message} Correct that, and try again. After --add, first delete the new node's directory if it exists.",
-                ExitCode.Failure
-            );
+            throw new ToolException($"{e.Message} Correct that, and try again.", ExitCode.Failure);
         }
     }
 
@@ -135,7 +132,7 @@ internal static class InitTool
 
             1. Copy them to the machines. The nodes use them within a few seconds, without a restart:
                  {string.Join("\n     ", copies)}
-            2. Check the new date:
+            2. Check that all nodes have the new date. In {Path.GetFullPath(folder)}:
                  distdb doctor
             """;
     }
@@ -265,7 +262,11 @@ internal static class InitTool
     private static string DescribeCopy(string folder, int id, Uri node) =>
         $"rsync -rpog --chown=root:distdb --chmod=D750,F640 {PathOf(folder, id)}/ {DestinationOf(node)}";
 
-    private static string PathOf(string folder, int id) => (folder == "." ? "" : $"{folder}/") + ProductionFiles.FolderOf(id);
+    /// <summary>The directory of a node, as a shell word. Without the "./", rsync would take the part before a colon for a host.</summary>
+    private static string PathOf(string folder, int id) =>
+        folder == "." ? ProductionFiles.FolderOf(id)
+        : folder.All(c => char.IsAsciiLetterOrDigit(c) || c is '/' or '.' or '_' or '-') ? $"{folder}/{ProductionFiles.FolderOf(id)}"
+        : $"'{Path.Combine(".", folder).Replace("'", @"'\''", StringComparison.Ordinal)}'/{ProductionFiles.FolderOf(id)}";
 
     private static string DestinationOf(Uri node) => $"root@{node.Host}:{ProductionFiles.SettingsFolder}/";
 

@@ -348,6 +348,7 @@ internal static class ClusterDiagnosis
     private static Diagnosis[] Certificates(NodeStatus[] nodes)
     {
         const string Advice = "Replace the certificate and its key, and the CA if that is what expires. No restart is required.";
+        var firstEnd = nodes.Min(n => n.Machine?.CertificateExpiresAt?.UtcDateTime);
         return Either(
             Check(
                 ProblemKind.CertificateExpiring,
@@ -356,7 +357,7 @@ internal static class ClusterDiagnosis
                     n.Machine is { CertificateExpiresAt: { } end, Time: var now } && end > now && end - now < _validityMin
                         ? Text($"has a certificate that expires at {end.UtcDateTime:u}")
                         : null,
-                "No certificate expires within a week.",
+                firstEnd is null ? "No node has a certificate." : Text($"All certificates are valid until at least {firstEnd:yyyy-MM-dd}."),
                 Advice
             ),
             Check(

@@ -135,6 +135,6 @@ function notWritten(error: unknown): FileError {
   const why = error instanceof Error ? error.message : String(error)
   return new FileError(
     'Cannot write the file',
-    `The browser reported: ${why} Choose another folder or free disk space, then download the file again.`,
+    `The browser reported: ${why} Choose another directory or free disk space, then download the file again.`,
   )
 }

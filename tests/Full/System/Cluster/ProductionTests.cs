@@ -80,8 +80,12 @@ public sealed partial class ProductionTests : IDisposable
 
         var before = await ServedCertificateAsync(3);
         var renewal = Markdown.CodeBlocks("sh", Repository.Read("docs/security.md")).Single(block => block.Contains("init --renew"));
-        (await RunAsync(Own, renewal)).Should().Contain("node-3/node.* root@127.0.0.1:/etc/distdb/");
+        var renewed = await RunAsync(Own, renewal);
+        renewed.Should().Contain("node-3/node.* root@127.0.0.1:/etc/distdb/");
         await Wait.ForAsync(async () => (await ServedCertificateAsync(3)).Should().NotBe(before, "the node needs no restart"));
+        await Wait.ForAsync(async () =>
+            (await RunAsync(Own, "distdb doctor")).Should().Contain($"valid until at least {renewed.Split("until ")[1][..10]}")
+        );
         (await BashCommand.RunAsync(Own, "find node-* -perm /077")).Should().Be((0, ""));
 
         // With a CA, an address without a scheme means https.
@@ -141,6 +145,12 @@ public sealed partial class ProductionTests : IDisposable
         result.Output.Should().Contain(message).And.Contain($"{authority.ExpiresAt:yyyy-MM-dd}");
         File.Exists(Path.Combine(SettingsOf(1), "node.pem")).Should().Be(exitCode == 0);
     }
+
+    [Fact]
+    public async Task Printed_commands_quote_an_unusual_directory() =>
+        (await RunAsync(_folder.FullName, """distdb init a.example.org --to "Ann's: keys" """))
+            .Should()
+            .Contain(@" './Ann'\''s: keys'/node-0/ root@");
 
     [Fact]
     public async Task No_node_is_added_after_the_highest_id()
