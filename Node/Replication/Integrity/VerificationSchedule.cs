@@ -85,8 +85,10 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     /// <param name="applied">The last applied entry.</param>
     public VerificationRequest? TakeRequest(long nowMs, LogIndex applied)
     {
-        // A verification cannot confirm this node before its bad databases are examined.
-        if (!_isNeeded || nowMs < _askAtMs || (_bad.Count > 0 && (_suspects.Overlaps(_bad) || _examiningSinceMs is not null)))
+        // A verification cannot confirm this node before its bad databases are examined. If a tenant keeps spoiling its copies, that never
+        // happens, and the other databases must be compared anyway.
+        var awaitsExamination = _bad.Count > 0 && (_suspects.Overlaps(_bad) || _examiningSinceMs is not null);
+        if (!_isNeeded || nowMs < _askAtMs + (awaitsExamination ? 2 * RepetitionMaxMs : 0))
         {
             return null;
         }
@@ -233,6 +235,12 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
             _differing.Add(database);
         }
 
+        if (isOfContent && result.Outcome == VerificationOutcome.Equal)
+        {
+            // It is not enough that this node is healthy, because a tenant could spoil the files of two nodes in turn.
+            _copies.Remove(database);
+        }
+
         if (!isOfContent || result.Nodes.FirstOrDefault(n => n.Node == self) is not { Health: not ComparisonVerdict.Silent } verdict)
         {
             return;
@@ -257,7 +265,6 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
         if (verdict.Health == ComparisonVerdict.Healthy && !_bad.Contains(database))
         {
             _confirmed.Add(database);
-            _copies.Remove(database);
         }
         else if (result.HasFindings)
         {

@@ -91,7 +91,7 @@ public sealed class VerificationScheduleTests
         _schedule.Demand(0);
         _schedule.OnCompared("a", Result(first: 6, ComparisonVerdict.Healthy), isOfContent: true);
         _schedule.OnVerified(Result(first: 6, ComparisonVerdict.Healthy), isOfContent: true, _ => true, 0).Should().BeFalse();
-        (_schedule.IsConfirmed("a"), _schedule.TakeRequest(HourMs, new(7))).Should().Be((false, null));
+        (_schedule.IsConfirmed("a"), _schedule.TakeRequest(30_000, new(7))).Should().Be((false, null));
 
         _schedule.TakeSuspect(0).Should().Be("a");
         _schedule.OnCompared("a", Result(first: 8, ComparisonVerdict.Healthy) with { ChecksIndexes = true }, isOfContent: true);
@@ -99,6 +99,31 @@ public sealed class VerificationScheduleTests
 
         (_schedule.IsConfirmed("a"), _schedule.IsConfirmed("main")).Should().Be((true, false));
         _schedule.TakeRequest(HourMs, new(9)).Should().NotBeNull();
+    }
+
+    /// <summary>A tenant could otherwise spoil the files of two nodes in turn, and each would order the other's copy at once.</summary>
+    [Fact]
+    public void The_pause_between_copies_ends_only_if_no_node_differs()
+    {
+        var healthy = Result(first: 8, ComparisonVerdict.Healthy) with { ChecksIndexes = true };
+        _schedule.Replaced("a", 0);
+        _schedule.OnCompared("a", healthy with { Outcome = VerificationOutcome.Differs }, isOfContent: true);
+
+        _schedule.Replaced("a", 100);
+        _schedule.TakeSuspect(1099).Should().BeNull();
+
+        _schedule.OnCompared("a", healthy, isOfContent: true);
+        _schedule.Replaced("a", 200);
+        _schedule.TakeSuspect(200).Should().Be("a");
+    }
+
+    [Fact]
+    public void Copies_that_are_never_confirmed_delay_a_verification_only_for_a_minute()
+    {
+        _schedule.Replaced("a", 0);
+
+        _schedule.TakeRequest(59_000, new(7)).Should().BeNull();
+        _schedule.TakeRequest(60_000, new(7)).Should().NotBeNull();
     }
 
     [Fact]
