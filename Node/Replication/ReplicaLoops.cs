@@ -21,7 +21,8 @@ internal sealed partial class ReplicaLoops(
     /// <summary>Workers stop at once, unless one is within a single slow call of a function, which SQLite cannot interrupt.</summary>
     private static readonly TimeSpan _workersStopMax = TimeSpan.FromSeconds(1);
 
-    private Task? _stuckWorkers;
+    // The workers that have outlasted the other loops, and whether the failure of one of them was reported already.
+    private (Task Workers, bool IsReported)? _stuckWorkers;
 
     /// <summary>Runs until cancelled, until a loop fails, or until this node must leave the cluster. Does not throw.</summary>
     /// <param name="sweep">The periodic work, called every few dozen milliseconds.</param>
@@ -30,9 +31,9 @@ internal sealed partial class ReplicaLoops(
         await ReportFailureAsync(RunUntilEndAsync(sweep, stoppingToken));
 
         // The files are closed next. If a worker is stuck, the process ends at the time limit of its stop.
-        if (_stuckWorkers is not null)
+        if (_stuckWorkers is var (workers, isReported))
         {
-            await ReportFailureAsync(_stuckWorkers);
+            await (isReported ? workers : ReportFailureAsync(workers)).SuppressThrowing();
         }
     }
 
@@ -122,7 +123,7 @@ internal sealed partial class ReplicaLoops(
                 all.Add(archiver.RunAsync(stop.Token));
             }
 
-            await Task.WhenAny([.. all, workers, removed]);
+            await Task.WhenAny([.. all, workers, replica.Workers.Failed, removed]);
         }
         finally
         {
@@ -135,8 +136,9 @@ internal sealed partial class ReplicaLoops(
             await others.SuppressThrowing();
             using var timeout = runtime.Time.DeadlineAfter(_workersStopMax).CancelAfter(CancellationToken.None);
             await workers.WaitAsync(timeout.Token).SuppressThrowing();
-            _stuckWorkers = workers.IsCompleted ? null : workers;
-            await Task.WhenAll(_stuckWorkers is null ? workers : Task.CompletedTask, others);
+            var (haveEnded, hasFailed) = (workers.IsCompleted, replica.Workers.Failed.IsCompleted);
+            _stuckWorkers = haveEnded ? null : (workers, hasFailed);
+            await Task.WhenAll(hasFailed ? replica.Workers.Failed : Task.CompletedTask, others);
         }
 
         await (replica.Archiver?.FinishAsync() ?? Task.CompletedTask);

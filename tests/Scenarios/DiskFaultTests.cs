@@ -108,6 +108,26 @@ public sealed class DiskFaultTests
     }
 
     [Scenario]
+    public async Task A_failure_is_reported_while_the_worker_of_another_database_is_stuck()
+    {
+        await using var cluster = await TenantCluster.StartAsync();
+        var databases = Path.Combine(cluster.FolderOf(2).Path, "databases");
+        using (var stuck = DiskFault.Hold(Path.Combine(databases, "a.db"), FaultyCall.Write, "-wal"))
+        using (DiskFault.Arm(Path.Combine(databases, "b.db"), FaultyCall.Write, suffix: "-wal"))
+        {
+            await TenantCluster.WriteAsync(cluster, 0, "a");
+            await cluster.UntilAsync(() => stuck.HeldCount > 0, "a worker is stuck");
+
+            await TenantCluster.WriteAsync(cluster, 0, "b");
+
+            await cluster.UntilAsync(() => cluster.Failures.Any(failure => failure.Node == 2), "the node reports the failure");
+        }
+
+        (await cluster.FailureAsync(2)).Should().Contain("b.db");
+        await cluster.CrashAsync(2);
+    }
+
+    [Scenario]
     public async Task A_failed_start_releases_the_node_lock()
     {
         await using var cluster = await ScenarioCluster.StartAsync();

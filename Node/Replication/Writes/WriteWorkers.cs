@@ -24,8 +24,11 @@ internal sealed class WriteWorkers(
     public const int ParallelMin = 4;
 
     private readonly TaskCompletionSource _ended = runtime.NewCompletion();
+    private readonly TaskCompletionSource _failed = runtime.NewCompletion();
     private int _workerCount;
-    private Exception? _failure;
+
+    /// <summary>Fails with the first error of a worker, even while stuck workers keep <see cref="RunAsync"/> from ending.</summary>
+    public Task Failed => _failed.Task;
 
     /// <summary>Ends <see cref="RunAsync"/> as soon as the files contain all writes that this node has acknowledged. Thread safe.</summary>
     public void Stop()
@@ -85,14 +88,18 @@ internal sealed class WriteWorkers(
             // space, that is not a failure, because the entries are in the log. Any other refusal is a failure, or the node would exit
             // without reporting why.
             var wasWaiting = !disk.AllowsWaits && DiskFullException.Find(e) is not null;
-            Interlocked.CompareExchange(ref _failure, wasWaiting ? null : e, null);
+            if (!wasWaiting)
+            {
+                _failed.TrySetException(e);
+            }
+
             Stop();
         }
         finally
         {
             if (Interlocked.Decrement(ref _workerCount) == 0)
             {
-                _ = _failure is null ? _ended.TrySetResult() : _ended.TrySetException(_failure);
+                _ = Failed.Exception?.InnerException is { } failure ? _ended.TrySetException(failure) : _ended.TrySetResult();
             }
         }
     }
