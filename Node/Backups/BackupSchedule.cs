@@ -436,7 +436,20 @@ internal sealed partial class BackupSchedule(
                 return true;
             }
 
-            var (list, bytes) = await store.WriteListAsync(snapshot, name, _list.Content, (checkedAt, damaged), folder, cancellationToken);
+            BackupList list;
+            long bytes;
+            try
+            {
+                (list, bytes) = await store.WriteListAsync(snapshot, name, _list.Content, (checkedAt, damaged), folder, cancellationToken);
+            }
+            catch (Exception e) when (DiskFullException.Find(e) is not null && _list.Content is { } last)
+            {
+                // If the operator has lowered the limit to make room, no successful backup would ever delete the surplus. Age must not
+                // count here, or repeated failures would use up the history without adding to it.
+                await DeleteOldAsync(timeline, last, options with { KeptAge = null }, cancellationToken);
+                throw;
+            }
+
             suspects.ToList().ForEach(suspect => _suspects.TryRemove(suspect, out var _));
             damaged.ForEach(one => LogDamaged(one.Owner, one.Reason));
             LogRemovedNodes(list);
@@ -446,18 +459,12 @@ internal sealed partial class BackupSchedule(
             failed.ForEach(database => LogGap(database.Name, database.Gap!.Reason.TrimEnd('.')));
             var path = BackupSource.LocationIn(target.Name, name);
             LogMade(snapshot.Databases.Count - failed.Count, path, bytes, name.Index);
-            await DeleteOldAsync(timeline, list, cancellationToken);
+            await DeleteOldAsync(timeline, list, options, cancellationToken);
             return true;
         }
         catch (Exception e) when (!IsStop(e, cancellationToken))
         {
             ReportFailure(e.Message);
-            if (DiskFullException.Find(e) is not null && timelines.Current is { } timeline && _list.Content is { } last)
-            {
-                // If the operator has lowered the limit to make room, no successful backup would ever delete the surplus.
-                await DeleteOldAsync(timeline, last, cancellationToken);
-            }
-
             return false;
         }
         finally
@@ -501,7 +508,12 @@ internal sealed partial class BackupSchedule(
 
     /// <summary>Deletes the backups that have expired, and the archive before the others.</summary>
     /// <param name="newest">The timeline's newest backup. The earlier ones that fill its gaps are kept.</param>
-    private async Task DeleteOldAsync(Timeline timeline, BackupList newest, CancellationToken cancellationToken)
+    private async Task DeleteOldAsync(
+        Timeline timeline,
+        BackupList newest,
+        BackupScheduleOptions limits,
+        CancellationToken cancellationToken
+    )
     {
         var gaps = newest.Databases.Where(database => database.Gap is not null).Select(database => database.Gap!).ToList();
         var needed = gaps.Select(gap => gap.EarlierBackup).ToHashSet();
@@ -512,7 +524,7 @@ internal sealed partial class BackupSchedule(
         {
             // If this node was paused since it got the lock, deleting is still safe: the others have already deleted the same backups.
             var backups = BackupRetention.FindOwned(await ListAsync(cancellationToken), timeline, options, time.GetUtcNow());
-            var expired = BackupRetention.FindExpired(backups, options, time.GetUtcNow(), b => needed.Contains($"{b}"));
+            var expired = BackupRetention.FindExpired(backups, limits, time.GetUtcNow(), b => needed.Contains($"{b}"));
             await target.DeleteAsync(expired.Select(b => $"{b}"), cancellationToken);
             var neededAfter = await store.PruneAsync(timeline.ShortId, cancellationToken);
             if (PruneArchive is not null && backups.Count > 1)

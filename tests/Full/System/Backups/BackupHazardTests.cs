@@ -176,6 +176,33 @@ public sealed class BackupHazardTests
     }
 
     [Fact]
+    public async Task Backups_that_find_no_room_delete_those_above_the_limit_but_none_for_its_age()
+    {
+        await using var place = new BackupPlace();
+        await using var cluster = ProcessCluster.Create(0, _ => []);
+        using var disk = SmallDisk.Mount(place.Backups, 24 << 10);
+        var offset = Path.Combine(place.Folder, "offset");
+        string[] options = ["--backup-to", place.Backups, "--backup-every", "1s", "--clock-offset-file", offset];
+        cluster.Master.Start([.. options, "--backup-keep", "1000", "--backup-keep-age", "30d"]);
+        await cluster.WaitUntilReadyAsync();
+        await WaitForBackupsAsync(cluster, place, count: 4);
+        await File.WriteAllBytesAsync(Path.Combine(place.Backups, "filler"), new byte[22 << 20]);
+        (await cluster.Master.ExecAsync("CREATE TABLE t AS SELECT 1 AS v")).IsOk.Should().BeTrue();
+        await cluster.WaitUntilAsync("a backup fails", () => FailureCount() > 0);
+        var (before, failureCount) = (await WaitForBackupsAsync(cluster, place, count: 4), FailureCount());
+
+        await SetClockAsync(offset, TimeSpan.FromDays(40));
+
+        await cluster.WaitUntilAsync("more backups have failed", () => FailureCount() > failureCount + 2);
+        (await WaitForBackupsAsync(cluster, place, count: 1)).Should().Equal(before);
+        (await cluster.Master.StopAsync()).Should().Be(0);
+        cluster.Master.Start([.. options, "--backup-keep", "2"]);
+        await Wait.ForAsync(async () => (await WaitForBackupsAsync(cluster, place, count: 1)).Should().Equal(before.TakeLast(2)));
+
+        int FailureCount() => cluster.Master.Log.Split("Earlier backups are kept").Length - 1;
+    }
+
+    [Fact]
     public async Task Archive_on_the_disk_of_the_backups_leaves_room_for_one_also_after_a_restart()
     {
         await using var place = new BackupPlace();
