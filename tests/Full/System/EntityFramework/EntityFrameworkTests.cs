@@ -392,6 +392,8 @@ public sealed class EntityFrameworkTests(SharedCluster shared) : IClassFixture<S
                 await shop.SaveChangesAsync();
                 if (++attempts == 1)
                 {
+                    // Without a schema change, the provider would resume the transaction on another node.
+                    await shop.Database.ExecuteSqlRawAsync("CREATE TABLE lost (a)");
                     cluster.Master.Kill();
                 }
 
