@@ -51,13 +51,13 @@ internal sealed class ClusterFolder(string path)
         }
     }
 
-    /// <summary>The members according to the first node that has a log; null if they are unknown.</summary>
+    /// <summary>The members according to the first node that knows them; null if they are unknown.</summary>
     public StoredMembers? ReadMembers() =>
         Enumerable
             .Range(0, NodeLocation.NodeCountMax + 1)
             .Where(id => NodeFolder.HasLog(Root, new(id)))
             .Select(id => StoredMembers.Read(Root, id))
-            .FirstOrDefault();
+            .FirstOrDefault(members => members is not null);
 
     /// <summary>Creates the folder, and an empty log for each node. Only this user can read logs.</summary>
     public void CreateLogs(IEnumerable<int> ids)

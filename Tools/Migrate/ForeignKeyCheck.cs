@@ -41,7 +41,7 @@ internal sealed class ForeignKeyCheck(DistDbConnection connection)
     private Dictionary<(string Table, string Parent), long> _orphanCounts = [];
 
     // The tables that had a foreign key to a column which is not unique before the file, and their parents. SQLite refuses to check them.
-    private readonly HashSet<string> _mismatched = new(StringComparer.OrdinalIgnoreCase);
+    private readonly Dictionary<string, string> _mismatched = new(StringComparer.OrdinalIgnoreCase);
 
     /// <summary>Notes the rows that have no parent now. They are not the migration's fault.</summary>
     public async Task AcceptOrphansAsync(CancellationToken cancellation)
@@ -168,16 +168,18 @@ internal sealed class ForeignKeyCheck(DistDbConnection connection)
         }
 
         List<SqlValue[]> orphans = [];
-        foreach (var table in (await connection.QueryAsync(ChildrenSql, cancellation)).Rows.Select(row => row[0].Text))
+        var children = (await connection.QueryAsync(ChildrenSql, cancellation)).Rows.Select(row => row[0].Text).ToList();
+        var parentsOfRenamed = _mismatched.ExceptBy(children, old => old.Key, _mismatched.Comparer).Select(old => old.Value).ToList();
+        foreach (var table in children)
         {
             try
             {
                 orphans.AddRange((await connection.QueryAsync(OrphansSql, cancellation, table)).Rows);
             }
             catch (DistDbException e)
-                when (IsMismatch(e) && (acceptsMismatch || _mismatched.Contains(table) || _mismatched.Contains(ParentIn(e))))
+                when (IsMismatch(e) && (acceptsMismatch || _mismatched.ContainsKey(table) || parentsOfRenamed.Contains(ParentIn(e))))
             {
-                _mismatched.UnionWith([table, ParentIn(e)]);
+                _mismatched[table] = ParentIn(e);
                 orphans.AddRange(await ListOrphansByJoinAsync(table, cancellation));
             }
             catch (DistDbException e) when (IsMismatch(e))

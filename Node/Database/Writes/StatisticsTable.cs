@@ -14,7 +14,7 @@ internal sealed class StatisticsTable(Connection connection, WriterSchema schema
     private const int AnalysisLimit = 2000;
 
     /// <summary>Returns the number of rows that a table had when it was analyzed; nothing if it never was.</summary>
-    private const string ReadAnalyzed = "SELECT max(CAST(stat AS INTEGER)) FROM main.sqlite_stat1 WHERE tbl = ?1 GROUP BY tbl";
+    private const string ReadAnalyzed = "SELECT ifnull(max(CAST(stat AS INTEGER)), 0) FROM main.sqlite_stat1 WHERE tbl = ?1 GROUP BY tbl";
 
     private const string FindNewIndex = """
         SELECT name FROM main.sqlite_schema WHERE type = 'index' AND tbl_name = ?1 COLLATE NOCASE

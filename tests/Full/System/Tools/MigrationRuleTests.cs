@@ -180,7 +180,7 @@ public sealed class MigrationRuleTests(SharedNode shared) : IClassFixture<Shared
     [Fact]
     public async Task The_advice_for_a_new_foreign_key_without_a_unique_parent_lets_the_file_be_checked()
     {
-        await CreateAsync("CREATE TABLE p(a); CREATE TABLE t(x)");
+        await CreateAsync("CREATE TABLE p(a); CREATE TABLE old(a REFERENCES p(a)); CREATE TABLE t(x)");
         const string Start = "-- migrate:up\nCREATE TABLE c(a REFERENCES p(a));";
         _shops.Write("1.sql", $"{Start} DELETE FROM t");
         (await _shops.MigrateAsync(Failure)).Should().Match("*foreign key mismatch*unique index*");
