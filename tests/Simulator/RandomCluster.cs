@@ -128,7 +128,14 @@ internal sealed class RandomCluster : SimulatedCluster
     public void Count(string what) => Counts[what] = Counts.GetValueOrDefault(what) + 1;
 
     /// <summary>Until when a client may hold a transaction open without using it. Writes to its database may wait for that.</summary>
-    public TimeSpan HeldUntil { get; set; }
+    public TimeSpan HeldUntil
+    {
+        get => WaitingHolderCount > 0 && field < Loop.Now ? Loop.Now : field;
+        set => field = value > field ? value : field;
+    }
+
+    /// <summary>The number of lock holders that are waiting for another node. They extend <see cref="HeldUntil"/>.</summary>
+    public int WaitingHolderCount { get; set; }
 
     /// <summary>Waits for a random time.</summary>
     public Task PauseAsync(double secondsMax) => Loop.DelayAsync(Loop.Draw(TimeSpan.FromSeconds(secondsMax)));

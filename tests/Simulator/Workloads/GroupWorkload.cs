@@ -183,7 +183,17 @@ internal sealed class GroupWorkload(RandomCluster cluster, string database) : Wo
             hasGroups ? null
             : Random.Pick(Cluster.Members) is { Node: not null, Process: var process } ? process
             : null;
+
+        // A node that is frozen or cut off keeps this client waiting, and the client rightly keeps its lock meanwhile.
+        var isElsewhere = other is not null && other.Node != own;
+        Cluster.WaitingHolderCount += isElsewhere ? 1 : 0;
         var result = await (other is null ? ReadAsync(own) : other.RequestAsync(ReadAsync)!);
+        if (isElsewhere)
+        {
+            Cluster.WaitingHolderCount--;
+            Cluster.HeldUntil = Cluster.Loop.Now;
+        }
+
         return result is QueryResult.Done { Rows: var rows }
             ? new(new(0, 0, rows), null)
             : new(null, (result as QueryResult.NotDone)?.Failure ?? NodeAvailability.Stopping);
