@@ -36,12 +36,13 @@ internal sealed class DqlitePeer(string folder, int? electionTimeoutMs) : Electi
     public override async Task<Sample> RunAsync(Job job, bool throughFollower, int clients, LoadTime load, CancellationToken cancellation)
     {
         var (leader, clock, all) = (await FindLeaderAsync(cancellation), Stopwatch.StartNew(), new LatencyHistogram());
+        var errorCount = 0;
         Array.ForEach(await Task.WhenAll(Enumerable.Range(0, clients).Select(RunClientAsync)), all.Add);
         return new(
             all.Count / load.Measured.TotalSeconds,
             all.Percentile(0.5).TotalMilliseconds,
             all.Percentile(0.99).TotalMilliseconds,
-            0
+            errorCount
         );
 
         async Task<LatencyHistogram> RunClientAsync(int client)
@@ -50,9 +51,18 @@ internal sealed class DqlitePeer(string folder, int? electionTimeoutMs) : Electi
             var (request, latencies) = (await PrepareAsync(connection, leader, job, client, cancellation), new LatencyHistogram());
             while (clock.Elapsed is var sentAt && sentAt < load.WarmUp + load.Measured)
             {
-                if ((await connection.SendAsync(request, cancellation)).Length < _value.Length && job == Job.Read)
+                try
                 {
-                    throw new ToolException("A read of dqlite has not found its row.", ExitCode.Failure);
+                    if ((await connection.SendAsync(request, cancellation)).Length < _value.Length && job == Job.Read)
+                    {
+                        throw new ToolException("A read of dqlite has not found its row.", ExitCode.Failure);
+                    }
+                }
+                catch (IOException e) when (e.Message == "dqlite: checkpoint in progress")
+                {
+                    // dqlite occasionally refuses a write for this reason. It counts as an error instead of ending the comparison.
+                    Interlocked.Increment(ref errorCount);
+                    continue;
                 }
 
                 if (sentAt >= load.WarmUp)
