@@ -49,7 +49,7 @@ set terminal svg size 880,480 font "sans-serif,13" background "white"
 set output "docs/images/speed.svg"
 set xlabel "DistDb's rate divided by the other system's"
 set logscale x
-set xrange [0.08:250]
+set xrange [0.08:900]
 set yrange [15.7:-0.7]
 set border 1
 set tics nomirror
