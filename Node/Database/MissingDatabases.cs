@@ -128,7 +128,7 @@ internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList lis
     }
 
     /// <summary>
-    /// Installs a copy in place of a missing database, and lets it catch up. Nothing else can use the copy until it has caught up.
+    /// Installs a copy in place of a missing database, and applies the later entries. Until then, the copy is unavailable.
     /// </summary>
     /// <param name="name">The database.</param>
     /// <param name="closedFile">The copy. It is moved.</param>

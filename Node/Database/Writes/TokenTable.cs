@@ -18,7 +18,7 @@ internal sealed class TokenTable(Connection connection) : IDisposable
     public const int GrantCountMax = 400_000;
 
     /// <summary>
-    /// An expired token is kept for a day, so that its client is told that it has expired, and operators can still see it.
+    /// An expired token is kept for a day, so that its client gets a precise error, and operators can still see it.
     /// </summary>
     private const long ExpiredKeptMs = 24 * 60 * 60 * 1000;
 

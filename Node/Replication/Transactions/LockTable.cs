@@ -67,7 +67,7 @@ internal sealed class LockTable(
     Action<NodeId, LockReply> send
 )
 {
-    /// <summary>The intervals at which a lock holder is polled while others are waiting, and while nobody is.</summary>
+    /// <summary>The intervals at which a lock holder is polled with and without waiting clients.</summary>
     private static readonly TimeSpan _awaitedPause = TimeSpan.FromMilliseconds(40);
 
     private static readonly TimeSpan _idlePause = TimeSpan.FromSeconds(1);
