@@ -1,3 +1,4 @@
+using System.Text.Json;
 using DistDb.Tests.Support;
 using DistDb.Tests.System.Backups;
 using DistDb.Tools;
@@ -19,6 +20,11 @@ public sealed class WaitingNodeTests
         nodes[0].Kill();
         nodes[2].Kill();
         Directory.Delete(nodes[0].Folder, recursive: true);
+
+        // If the survivor were still the leader, it would tell the empty node which cluster it belongs to.
+        await nodes.WaitUntilAsync("the survivor knows no leader", async () =>
+            (await nodes[1].StatusAsync())?.GetProperty("leader").ValueKind == JsonValueKind.Null
+        );
         nodes[0].Start();
         await nodes.WaitUntilAsync("it waits", () => nodes[0].Current().Contains("This node's log is new, but", StringComparison.Ordinal));
         string[] connection = ["--url", string.Join(',', nodes.Nodes.Select(node => node.Address)), "--token-file", cluster.TokenFile];
