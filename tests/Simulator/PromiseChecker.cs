@@ -77,7 +77,10 @@ internal sealed class PromiseChecker
 
     /// <summary>Notes what is true when a request begins.</summary>
     public Start Begin(SimulatedProcess process, string database) =>
-        new(process, database, _cluster.Loop.Now, CheckCommits(), MajorityMin, _seen.GetValueOrDefault((process, database)));
+        new(process, database, _cluster.Loop.Now, CheckCommits(), MajorityMin, _seen.GetValueOrDefault((process, database)))
+        {
+            Alarm = _cluster.Running.Select(node => AlarmOf(node, database)).Distinct().ToList() is [var known] ? known : null,
+        };
 
     /// <summary>Checks the promises between nodes.</summary>
     public void CheckMessage(Letter letter)
@@ -96,6 +99,11 @@ internal sealed class PromiseChecker
         if (result is WriteResult.Done { Index: var index } done)
         {
             Require(IsCommitted(start.Process, index), $"Node {start.Process.Id} has acknowledged entry {index}, which is not committed.");
+            if (write.Operation is null && !done.IsDuplicate)
+            {
+                CheckAlarm(start, index);
+            }
+
             if (write.Operation is null && _written.TryGetValue(write.Database, out var indexes))
             {
                 Require(
@@ -173,6 +181,17 @@ internal sealed class PromiseChecker
         }
     }
 
+    private static Alarm? AlarmOf(ClusterNode node, string database) => node.Replica.Applied.Rules.Alarms.GetValueOrDefault(database);
+
+    /// <summary>A write that is sent during an alarm succeeds only if an earlier entry has ended that alarm (ADR 9).</summary>
+    private void CheckAlarm(Start start, LogIndex index)
+    {
+        if (start is { Alarm: { } alarm, Process: { IsRunning: true, Node: { } node } } && node.Position.Applied >= index)
+        {
+            Require(AlarmOf(node, start.Database) != alarm, $"Entry {index} writes to {start.Database} in spite of its alarm.");
+        }
+    }
+
     /// <summary>A node that is stopping may still commit, which is not watched.</summary>
     private bool IsCommitted(SimulatedProcess process, LogIndex index) => index <= CheckCommits() || !process.IsRunning;
 
@@ -220,6 +239,7 @@ internal sealed class PromiseChecker
             _log.Compare(node);
             CheckTruncation(node);
             CheckQuarantine(node);
+            CheckMarks(node);
             CheckInstalled(node);
             CheckReadiness(node);
         }
@@ -325,6 +345,16 @@ internal sealed class PromiseChecker
         }
     }
 
+    /// <summary>Marks do not make a node a worse leader, or a tenant could cause elections at will (ADR 9).</summary>
+    private void CheckMarks(ClusterNode node)
+    {
+        var health = node.Replica.Health;
+        if (health.CanServe(DatabaseName.Cluster) && health.Files.Values.All(file => file is { CanRead: true, HasDamagedPage: false }))
+        {
+            Require(!node.Replica.Preference.HasMoreTrouble, $"Node {node.Id} avoids the leadership only because of a mark.");
+        }
+    }
+
     /// <summary>A log gives up an entry only if its effect is on the disk.</summary>
     private void CheckTruncation(ClusterNode node)
     {
@@ -383,5 +413,9 @@ internal sealed class PromiseChecker
         LogIndex Committed,
         int MajorityMin,
         LogIndex Seen
-    );
+    )
+    {
+        /// <summary>The alarm of the database if all running nodes knew it; otherwise null.</summary>
+        public Alarm? Alarm { get; init; }
+    }
 }
