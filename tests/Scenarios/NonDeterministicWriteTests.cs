@@ -177,6 +177,28 @@ public sealed class NonDeterministicWriteTests
         await RequireHealedAsync(cluster, "b", 6);
     }
 
+    /// <summary>The leader's file is never marked, and the next write differs before a comparison can confirm its new copy.</summary>
+    [Scenario]
+    public async Task Repeated_choices_of_an_operator_do_not_make_the_leader_give_up()
+    {
+        await using var cluster = await StartWithAlarmAsync();
+
+        for (var count = 1; count <= 2 * FileHealth.RepairCountMax; count++)
+        {
+            await KeepAsync(cluster, 1, "b");
+            using var confirmations = cluster.Network.Drop(letter => letter.Message is ComparisonReply);
+            await cluster.UntilAsync(
+                () => cluster.Messages.Count(message => message.Contains("the copy is installed")) >= 2 * count,
+                "nodes 0 and 2 have a copy"
+            );
+            await DoAsync(cluster, 0, "b", Tie);
+            await AwaitAlarmAsync(cluster, "b");
+        }
+
+        await KeepAsync(cluster, 1, "b");
+        await RequireHealedAsync(cluster, "b", 101);
+    }
+
     [Scenario]
     public async Task Marks_and_alarms_survive_restarts_and_a_marked_leader_refuses_writes()
     {

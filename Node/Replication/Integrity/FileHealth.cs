@@ -90,6 +90,12 @@ internal sealed record FileHealth
     public FileHealth FoundEqual() => State == ContentState.Good ? this with { RepairCount = 0 } : this;
 
     /// <summary>
+    /// An operator has chosen one node's file. That says nothing about the copies that this node has received, so it resets their count.
+    /// Otherwise a tenant with a non-deterministic function could make the leader give up, because the leader's file is never marked.
+    /// </summary>
+    public FileHealth DecidedByOperator() => this with { RepairCount = 0 };
+
+    /// <summary>
     /// The file's mark has changed or was cleared. A new mark resets the count of bad copies, because a tenant with a non-deterministic
     /// function could otherwise make this node give up the database.
     /// </summary>

@@ -138,6 +138,11 @@ internal sealed partial class RepairCoordinator(
             : verdict.Keeper is null
                 ? $"At entry {verdict.ComparedAt}, this node's database \"{name}\" was damaged or differed from the majority's."
             : $"At entry {entry.Index}, an operator chose to keep another node's copy of the database \"{name}\".";
+        if (verdict.Keeper is not null)
+        {
+            health.Update(name, file => file.DecidedByOperator());
+        }
+
         if (VerdictOperation.IsOfClients(name))
         {
             databases.Repair(verdict, entry, reason);
