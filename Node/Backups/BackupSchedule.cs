@@ -44,6 +44,12 @@ internal sealed partial class BackupSchedule(
     /// <summary>How long a damaged object is reported after it was stored again.</summary>
     private static readonly TimeSpan _damageReportDuration = TimeSpan.FromDays(1);
 
+    /// <summary>
+    /// The pauses before a backup starts again because a copy had no room. A running write may take that room (ADR 40), so without these
+    /// attempts, one large statement could leave any database without a backup for a whole interval.
+    /// </summary>
+    private static readonly TimeSpan[] _postponements = [TimeSpan.FromSeconds(2), TimeSpan.FromSeconds(10), TimeSpan.FromSeconds(30)];
+
     private static readonly TimeSpan _readyPollInterval = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan _retryIntervalMax = TimeSpan.FromMinutes(5);
 
@@ -372,6 +378,24 @@ internal sealed partial class BackupSchedule(
 
     private async Task<bool> TryBackUpAsync(CancellationToken cancellationToken)
     {
+        foreach (var pause in _postponements)
+        {
+            try
+            {
+                return await TryBackUpOnceAsync(mayPostpone: true, cancellationToken);
+            }
+            catch (BackupPostponedException e)
+            {
+                LogPostponed(pause, e.Database, e.Message);
+                await WaitForRetryAsync(pause, cancellationToken);
+            }
+        }
+
+        return await TryBackUpOnceAsync(mayPostpone: false, cancellationToken);
+    }
+
+    private async Task<bool> TryBackUpOnceAsync(bool mayPostpone, CancellationToken cancellationToken)
+    {
         for (var look = 0; AwaitsRestore() || (look < ReadyLooksMax && !isReady()); look++)
         {
             await Task.Delay(_readyPollInterval, time, cancellationToken);
@@ -440,7 +464,15 @@ internal sealed partial class BackupSchedule(
             long bytes;
             try
             {
-                (list, bytes) = await store.WriteListAsync(snapshot, name, _list.Content, (checkedAt, damaged), folder, cancellationToken);
+                (list, bytes) = await store.WriteListAsync(
+                    snapshot,
+                    name,
+                    _list.Content,
+                    (checkedAt, damaged),
+                    folder,
+                    mayPostpone,
+                    cancellationToken
+                );
             }
             catch (Exception e) when (DiskFullException.Find(e) is not null && _list.Content is { } last)
             {
@@ -462,7 +494,7 @@ internal sealed partial class BackupSchedule(
             await DeleteOldAsync(timeline, list, options, cancellationToken);
             return true;
         }
-        catch (Exception e) when (!IsStop(e, cancellationToken))
+        catch (Exception e) when (e is not BackupPostponedException && !IsStop(e, cancellationToken))
         {
             ReportFailure(e.Message);
             return false;
@@ -558,6 +590,13 @@ internal sealed partial class BackupSchedule(
             + "check the target's permissions and the free disk space there and on the node."
     )]
     private partial void LogFailed(string target, string reason, TimeSpan retryInterval);
+
+    [LoggerMessage(
+        EventId = 820,
+        Level = LogLevel.Information,
+        Message = "The scheduled backup starts again in {Pause}, because this node had no room to copy the database {Database}: {Reason}"
+    )]
+    private partial void LogPostponed(TimeSpan pause, string database, string reason);
 
     [LoggerMessage(
         EventId = 803,
