@@ -13,10 +13,10 @@ namespace DistDb.Node.Replication;
 /// <param name="archiveDisk">The account of the archive's directory.</param>
 internal sealed class ArchiveRoom(LogArchiveOptions options, RaftStorage log, DatabaseSet databases, DiskAccount archiveDisk)
 {
-    /// <summary>About what an entry and its row in a segment add to the statements of a write.</summary>
+    /// <summary>The approximate overhead of an entry and its row in a segment, in addition to a write's statements.</summary>
     private const int EntryBytes = 200;
 
-    /// <summary>A database that may add no data can still log deletes of this fraction of a reserve, so that it can free space.</summary>
+    /// <summary>A database that may not add data can still log deletes up to this fraction of a reserve, to free space.</summary>
     private const int CleanupFraction = 16;
 
     /// <summary>An archive can have tens of thousands of files, so it is measured often only while the disk is nearly full.</summary>
@@ -26,7 +26,7 @@ internal sealed class ArchiveRoom(LogArchiveOptions options, RaftStorage log, Da
     private readonly TimeProvider _time = log.Disk.Runtime.Time;
     private readonly Lock _lock = new();
 
-    // What the databases have written while this node was the leader. After a failover, a database that fills the archive counts from
+    // How much each database has written while this node was the leader. After a failover, a database that fills the archive counts from
     // zero again, and so it gets at most half of the remaining margin.
     private Dictionary<string, (long Bytes, long CleanupBytes)> _shares = [];
     private long _largestBytes;
@@ -45,7 +45,7 @@ internal sealed class ArchiveRoom(LogArchiveOptions options, RaftStorage log, Da
     /// <param name="logBytes">The size of its statements.</param>
     /// <param name="use"><see cref="DiskUse.Cleanup"/> if it only deletes.</param>
     /// <param name="follower">See <see cref="DiskMonitor.FollowerRoom"/>.</param>
-    /// <returns>Why it must be refused, or null.</returns>
+    /// <returns>Why the write must be refused, or null.</returns>
     public DiskFullException? Take(string database, long logBytes, DiskUse use, DiskRoom? follower)
     {
         var own = log.Disk.Room;
@@ -96,7 +96,7 @@ internal sealed class ArchiveRoom(LogArchiveOptions options, RaftStorage log, Da
             return;
         }
 
-        // Disks are recognized by their size, which needs no support from the platform. If two are equal, a little too much room is kept.
+        // Disks are told apart by size, which needs no platform support. If two have the same size, a little too much space is kept.
         var (archiveCapacity, backupCapacity) = (CapacityOf(options.Folder), CapacityOf(options.BackupFolder));
         long[] sizes = [0, .. databases.Names.Select(databases.ByteCount)];
         var measured = new Measurement(_time.GetTimestamp(), MeasureArchive(), copiedBytes, sizes.Sum(), sizes.Max(), log.Disk.GrowthBytes)
@@ -128,8 +128,8 @@ internal sealed class ArchiveRoom(LogArchiveOptions options, RaftStorage log, Da
     }
 
     /// <summary>
-    /// A backup must leave one reserve more than a write, and half a reserve is for deletes. A disk never keeps more free than the archive
-    /// has taken from it, because if the databases have filled the disk, deleting data helps.
+    /// Sets the space that a disk keeps free. A backup must leave one reserve more than a write, and half a reserve is for deletes. A disk
+    /// never keeps more free than the archive uses on it, because if the databases have filled the disk, deleting data helps.
     /// </summary>
     private static void Keep(DiskAccount disk, long heldBytes, long neededBytes) =>
         disk.KeptBytes = Math.Min(heldBytes, neededBytes + (3 * disk.Room.ReserveBytes / 2));

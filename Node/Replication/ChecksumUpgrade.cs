@@ -40,7 +40,7 @@ internal sealed partial class ChecksumUpgrade(NodeFolder folder, SqliteExtension
         }
     }
 
-    /// <summary>A file that DistDb 0.6 knew to differ has no mark, so this version would trust it.</summary>
+    /// <summary>Refuses the upgrade if DistDb 0.6 knew a file to differ. That file has no mark, so this version would trust it.</summary>
     private void RequireNoDifferences()
     {
         var path = Path.Combine(folder.Path, DifferencesName);

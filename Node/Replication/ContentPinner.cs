@@ -11,7 +11,7 @@ namespace DistDb.Node.Replication;
 /// Takes read snapshots of this node's database files that are all as of the same log entry. It waits for slow lanes to reach that entry,
 /// but it never stops a lane, so writes continue. Thread safe.
 /// </summary>
-/// <param name="waitMax">How long it waits for lanes.</param>
+/// <param name="waitMax">The maximum time to wait for lanes.</param>
 internal sealed class ContentPinner(
     DatabaseSet databases,
     WriteScheduler scheduler,
@@ -22,10 +22,10 @@ internal sealed class ContentPinner(
 {
     private static readonly TimeSpan _pinnedWaitMin = TimeSpan.FromSeconds(1);
 
-    /// <summary>Takes a snapshot that has all committed entries which this node knows of.</summary>
+    /// <summary>Takes a snapshot that includes all committed entries that this node knows of.</summary>
     /// <param name="name">A database, which need not exist; null for all that clients write. With <see cref="DatabaseName.Cluster"/>, the
     /// snapshot also has the <see cref="PinnedDatabases.Positions"/> of all other files, but does not wait for their lanes.</param>
-    /// <param name="minIndex">An entry that it must have, even if this node does not know it yet.</param>
+    /// <param name="minIndex">An entry that the snapshot must include, even if this node does not know it yet.</param>
     /// <param name="atEntry">Called once or more while no lane can pass the snapshot's entry. It must be quick.</param>
     /// <returns>Null if this node is too far behind, or its files are being replaced.</returns>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>

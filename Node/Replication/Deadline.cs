@@ -9,7 +9,7 @@ internal readonly struct Deadline(TimeProvider time, long tickMs)
     private readonly long _tickMs = tickMs;
 
     /// <summary>The remaining time; zero if the deadline has passed.</summary>
-    /// <exception cref="InvalidOperationException">It is the default.</exception>
+    /// <exception cref="InvalidOperationException">This is the default value.</exception>
     public TimeSpan Remaining => TimeSpan.FromMilliseconds(Math.Max(0, _tickMs - Time.GetTickMs()));
 
     public bool HasPassed => _time?.GetTickMs() >= _tickMs;
@@ -25,7 +25,7 @@ internal readonly struct Deadline(TimeProvider time, long tickMs)
 
     public Deadline Plus(TimeSpan duration) => new(Time, _tickMs + (long)duration.TotalMilliseconds);
 
-    /// <summary>The linked sources of .NET can only use the machine's clock.</summary>
+    /// <summary>Replaces the linked token sources of .NET, which can only use the machine's clock.</summary>
     private sealed class LinkedSource : CancellationTokenSource
     {
         private readonly CancellationTokenRegistration _first;

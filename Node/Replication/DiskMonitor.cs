@@ -57,16 +57,16 @@ internal sealed partial class DiskMonitor(
     /// </summary>
     public DiskRoom? FollowerRoom => _follower?.At(disk.GrowthBytes);
 
-    /// <summary>The rows of the query history that fit into an eighth of the disk. No client could delete them to make room.</summary>
+    /// <summary>The history rows that fit into an eighth of the disk. They are limited because no client can delete them.</summary>
     public int HistoryRowsMax => (int)Math.Clamp(disk.CapacityBytes / 8 / QueryHistory.QueryLengthMax, 1, int.MaxValue);
 
-    /// <summary>A sixteenth of a small disk, for each database's idempotency keys, which no client can delete either; or null.</summary>
+    /// <summary>The limit for each database's idempotency keys, which no client can delete: 1/16 of a small disk, else null.</summary>
     public long? RememberedBytesMax => disk.CapacityBytes / 16 is var bytes and < DatabaseOptions.RememberedTotalBytesMax ? bytes : null;
 
     /// <inheritdoc cref="DiskAccount.Scale"/>
     public long Scale(long bytes) => disk.Scale(bytes);
 
-    /// <summary>On the leader, the room of a node that keeps a majority from adding data; null if there is none.</summary>
+    /// <summary>On the leader, the free space of a node whose full disk keeps a majority from adding data; otherwise null.</summary>
     public DiskRoom? FindFull() =>
         Room is { IsFull: true } own ? own
         : FollowerRoom is { IsFull: true } follower ? follower
@@ -184,7 +184,7 @@ internal sealed partial class DiskMonitor(
     /// <param name="GrowthBytes">This node's <see cref="DiskAccount.GrowthBytes"/> at the last entry that the follower had applied.</param>
     private sealed record Estimate(DiskRoom Reported, long GrowthBytes)
     {
-        /// <summary>Its room after it has applied the same entries as this node.</summary>
+        /// <summary>The follower's free space after it has applied the same entries as this node.</summary>
         public DiskRoom At(long growthBytes) => Reported with { FreeBytes = Reported.FreeBytes - (growthBytes - GrowthBytes) };
     }
 }

@@ -33,7 +33,7 @@ internal sealed partial class InternalErrors(DatabaseSet databases, ILogger logg
             _ => error.InnerException is not { } cause || IsBug(cause),
         };
 
-    /// <summary>Gives up a connection that a bug or a damaged page may have left in any state, and logs a bug. Needs its lane.</summary>
+    /// <summary>Discards a connection that a bug or damaged page left in an unknown state, and logs a bug. Needs the lane.</summary>
     public void Contain(string database, Exception error)
     {
         if (IsBug(error))

@@ -28,7 +28,7 @@ internal sealed class LocalDatabases(DatabaseSet databases, AppliedState applied
     /// <summary>The saved queries of all databases, sorted by database and name.</summary>
     public IReadOnlyList<SavedQuery> SavedQueries => applied.SavedQueries;
 
-    /// <summary>The moves of databases whose files are still or already here, sorted by name. These accept no writes.</summary>
+    /// <summary>The moves of databases that have a file in this cluster, sorted by name. These databases accept no writes.</summary>
     public IEnumerable<KeyValuePair<string, DatabaseMove>> UnfinishedMoves =>
         applied.Rules.Moves.Where(move => databases.Names.Contains(move.Key)).OrderBy(move => move.Key, StringComparer.Ordinal);
 

@@ -8,12 +8,12 @@ namespace DistDb.Node.Replication;
 internal sealed record LogOptions
 {
     /// <summary>
-    /// The most log entries to keep after the databases have stored them, so that a peer that was down needs no snapshot. Default
-    /// 1,000,000, because each takes some memory, and is checked at a start.
+    /// The maximum number of log entries to keep after the databases have stored them, so that a peer that was down needs no snapshot.
+    /// Default 1,000,000, because each entry takes some memory, and is checked at startup.
     /// </summary>
     public int TailEntriesMax { get; init; } = 1_000_000;
 
-    /// <summary>The most bytes of these entries; see <see cref="TailBytesFor"/>. Default 1 GiB.</summary>
+    /// <summary>The maximum size of the kept entries; see <see cref="TailBytesFor"/>. Default 1 GiB.</summary>
     public long TailBytesMax { get; init; } = 1 << 30;
 
     /// <summary>Settings of the log on disk.</summary>

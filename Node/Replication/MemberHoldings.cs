@@ -8,7 +8,7 @@ using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication;
 
-/// <summary>Which entries and databases the members have, and so which entries they no longer need (ADR 44). Thread safe.</summary>
+/// <summary>Tracks which entries and databases the members have, and thus which entries may be deleted (ADR 44). Thread safe.</summary>
 internal sealed class MemberHoldings(
     bool isReadReplica,
     IPeerTransport transport,
@@ -54,8 +54,8 @@ internal sealed class MemberHoldings(
     }
 
     /// <summary>
-    /// The same for the current voters; null on a read replica, which never leads, and may not reach a majority. A learner counts as a
-    /// voter, because it will be one.
+    /// The last dispensable entry, given the current voters; null on a read replica, which never leads, and may not reach a majority. A
+    /// learner applies the same rule as a voter, because it will become one.
     /// </summary>
     public LogIndex? FindDispensable() => isReadReplica ? null : FindDispensableByVoters();
 
@@ -73,7 +73,7 @@ internal sealed class MemberHoldings(
             return index;
         }
 
-        // After a start, this node has no reports yet. But what a voter has deleted was dispensable.
+        // Just after startup, this node has no reports yet. However, entries that a voter has already deleted were dispensable.
         var (dispensable, deleted) = (FindDispensableByVoters(), log.BaseIndex);
         return !IsVoter && deleted > dispensable ? null : LogIndex.Min(index, LogIndex.Max(dispensable, deleted));
     }

@@ -28,7 +28,7 @@ internal sealed class NodeState
     /// <summary>Sets <see cref="IsDraining"/>.</summary>
     public void BeginDrain() => _isDraining = true;
 
-    /// <summary>Ends the requests that wait for the cluster, with what is known about them.</summary>
+    /// <summary>Ends the requests that are waiting for the cluster, reporting whatever is known about their outcome.</summary>
     public void Stop() => _stopping.Cancel();
 
     /// <summary>Stops because of an error, or because the node must leave the cluster.</summary>

@@ -56,7 +56,7 @@ internal sealed class OfflineService
     /// <summary>Whether this node knows a leader, and is not itself a leader that lacks a majority.</summary>
     public bool HasLeader => _replica.Raft is { Leadership.Leader: not null, LacksMajority: false };
 
-    /// <summary>Whether it has also caught up, so that it knows the current tokens.</summary>
+    /// <summary>Whether this node knows a leader and has caught up, so that it knows the current tokens.</summary>
     public bool IsUpToDate => _isUpToDate;
 
     /// <summary>Why this node serves no clients, or null.</summary>
@@ -93,7 +93,7 @@ internal sealed class OfflineService
         var result = await KeepLocallyAsync(_writes.WriteUntilAsync(write, timeout, memory, abandoned));
         if (result is WriteResult.Done)
         {
-            // A copy may lack the writes of others for a while, but not one that an offline client was told of.
+            // A tentative copy may lack other clients' writes for a while, but not a write that was confirmed to an offline client.
             Copies.Invalidate(write.Database);
         }
 
@@ -166,7 +166,7 @@ internal sealed class OfflineService
         {
             _ when creation == 0 || cluster == Guid.Empty => false,
 
-            // Its writes become conflicts that report the new address, and that their own tokens can still see.
+            // The writes to a moved database become conflicts that report the new address, and that their own tokens can still see.
             _ when _replica.Authority.CheckMove(database) is { Code: FailureCode.Moved } => false,
             { } current when ownCluster != cluster.ToString("N") => current != creation,
             _ => databases.IsDroppedAfter(database, creation),

@@ -517,7 +517,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
         var leadership = Raft.Leadership;
         Verdicts.Sweep(isUpToDate && leadership.IsLeader);
 
-        // While outdated databases arrive, a verification of all could not confirm this node.
+        // While outdated databases are still arriving, a full verification could not confirm this node.
         var isCatchingUp = Requests.Current is not null && Health.OutdatedCount > 0 && !leadership.IsLeader;
         Verifier.Sweep(isUpToDate && !isCatchingUp ? leadership.Leader : null);
     }
@@ -525,7 +525,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
     /// <summary>Closes the files. The loops must have ended.</summary>
     public void Dispose()
     {
-        // If the constructor failed, some are null.
+        // If the constructor failed, some of these components are null.
         _probe?.Dispose();
         Verifier?.Dispose();
         Archiver?.Dispose();
@@ -583,7 +583,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
     private Task<WriteResult> Submit(Operation operation, Caller caller) =>
         Pending.SubmitAsync(new() { Operation = operation, Caller = caller }, Timeouts.NewDeadline());
 
-    /// <summary>Sends a message to a node. This node gets it on the calling thread, without encoding.</summary>
+    /// <summary>Sends a message to a node. A message to this node is handled on the calling thread, without encoding.</summary>
     private void Send(NodeId to, PeerMessage message)
     {
         if (to == Id)

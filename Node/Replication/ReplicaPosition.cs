@@ -41,7 +41,7 @@ internal sealed class ReplicaPosition(NodeRuntime runtime)
     /// <summary>The last index up to which all lanes have applied the log. It never decreases.</summary>
     public LogIndex Applied => new(Interlocked.Read(ref _applied));
 
-    /// <summary>The last index that clients of this node may know, of any lane. At least <see cref="Applied"/>.</summary>
+    /// <summary>The last index in any lane that clients of this node may have seen. At least <see cref="Applied"/>.</summary>
     public LogIndex Acknowledged => new(Interlocked.Read(ref _acknowledged));
 
     /// <summary>The last index that lanes have received, or that they must reach again after a crash or a repair.</summary>
@@ -78,8 +78,8 @@ internal sealed class ReplicaPosition(NodeRuntime runtime)
     }
 
     /// <summary>
-    /// The last index that clients may know of a lane: at least <see cref="AppliedOf"/>, and higher while the entry of an answered write
-    /// is being committed to its file. Reads must wait for it.
+    /// The last index in a lane that clients may have seen: at least <see cref="AppliedOf"/>, and higher while the entry of an answered
+    /// write is being committed to its file. Reads must wait for this index.
     /// </summary>
     public LogIndex AcknowledgedOf(string? lane)
     {
@@ -171,7 +171,7 @@ internal sealed class ReplicaPosition(NodeRuntime runtime)
         }
     }
 
-    /// <summary>Sets the lanes that are stopped by a bug. One such database must not delay the backups and the archive of all.</summary>
+    /// <summary>Sets the lanes that are stopped by a bug, so that one such database does not delay backups and the archive.</summary>
     public void SetStopped(HashSet<string> lanes)
     {
         lock (_lock)
@@ -206,7 +206,7 @@ internal sealed class ReplicaPosition(NodeRuntime runtime)
     }
 
     /// <summary>Makes reads wait for an entry that clients may know from now on.</summary>
-    /// <param name="lane">Its lane; null if it may be any.</param>
+    /// <param name="lane">The entry's lane; null if it could be any lane.</param>
     /// <param name="index">The entry.</param>
     public void Acknowledge(string? lane, LogIndex index)
     {

@@ -39,7 +39,7 @@ internal sealed class StartupCatchUp(
     /// <summary>Called every few dozen milliseconds.</summary>
     public void Sweep()
     {
-        // A single node has no other node to which its clients could go meanwhile.
+        // A single node keeps waiting for all databases, because its clients have no other node to use in the meantime.
         if (
             !_hasCaughtUp
             && _target is { Patience.HasPassed: true } target

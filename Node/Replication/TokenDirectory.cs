@@ -26,7 +26,7 @@ internal sealed partial class TokenDirectory(
     private Task? _initialToken;
 
     /// <summary>
-    /// All tokens as of the last committed entry. While the data is being replaced, the previous ones. Null if unknown: the node has no
+    /// All tokens as of the last committed entry; while the data is being replaced, the previous tokens. Null if unknown: the node has no
     /// usable data, or found no tokens and must first catch up with the other nodes, which may have some.
     /// </summary>
     public TokenSet? Current =>
@@ -55,7 +55,7 @@ internal sealed partial class TokenDirectory(
     /// <summary>Creates tokens of a backup again, with their secrets and expiries, for a database that has just been restored.</summary>
     /// <param name="tokens">The tokens. Those that have expired, or that the database still has, are skipped.</param>
     /// <param name="database">The only database that they will be valid for.</param>
-    /// <param name="isRestored">Whether its name still means the restored database.</param>
+    /// <param name="isRestored">Returns whether the name still refers to the restored database.</param>
     /// <param name="warnings">Receives the tokens that cannot be created.</param>
     /// <returns>The names of the tokens that were created.</returns>
     public async Task<List<string>> RestoreAsync(

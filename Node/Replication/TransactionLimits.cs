@@ -127,10 +127,10 @@ internal sealed record TransactionLimits
         count > CountMax / 4 || (bytes > Memory.FreeBytes && Memory.Taken > Memory.BytesMax / 4);
 
     /// <summary>Returns the error for a transaction that must end now, or null.</summary>
-    /// <param name="isIdle">Whether its client has sent nothing for <see cref="Idle"/>.</param>
-    /// <param name="age">The part of its time that counts; see <see cref="Timeout"/>.</param>
+    /// <param name="isIdle">Whether the transaction's client has sent nothing for <see cref="Idle"/>.</param>
+    /// <param name="age">The transaction's age, without the time that does not count; see <see cref="Timeout"/>.</param>
     /// <param name="duration">The duration that it has asked for, or <see cref="Timeout"/>.</param>
-    /// <param name="isInTheWay">Says whether other clients wait for it, or need what it uses.</param>
+    /// <param name="isInTheWay">Returns whether other clients are waiting for the transaction, or need its resources.</param>
     internal Failure? FindTimeout(bool isIdle, TimeSpan age, TimeSpan duration, Func<bool> isInTheWay)
     {
         const string Others = ", and other clients needed its write lock or its resources";

@@ -10,7 +10,7 @@ namespace DistDb.Node.Replication.Consensus;
 /// </summary>
 internal sealed class HeartbeatRepeater : IDisposable
 {
-    /// <summary>The time that every write may take. A single slow sync does not mean that the disk has failed.</summary>
+    /// <summary>The time that any log write is allowed to take. A single slow sync does not mean that the disk has failed.</summary>
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(1);
 
     // A slower disk is treated as failed.

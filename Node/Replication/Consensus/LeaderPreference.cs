@@ -30,7 +30,7 @@ internal sealed class LeaderPreference(
 
     private enum Fitness
     {
-        /// <summary>It cannot even execute a <c>DELETE</c>.</summary>
+        /// <summary>The disk is too full even for a <c>DELETE</c>.</summary>
         Stuck,
         Full,
         NearlyFull,

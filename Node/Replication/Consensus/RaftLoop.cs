@@ -133,7 +133,7 @@ internal sealed class RaftLoop : IDisposable
     /// <inheritdoc cref="ReadLease"/>
     public ReadLease Lease { get; }
 
-    /// <summary>Whether the log has just had no room for entries, and takes none now.</summary>
+    /// <summary>Whether the log has recently run out of disk space, and accepts no entries for now.</summary>
     public bool IsFull => _time.GetTickMs() < Interlocked.Read(ref _fullUntilMs);
 
     /// <summary>The last committed entry.</summary>
@@ -253,7 +253,7 @@ internal sealed class RaftLoop : IDisposable
     /// Whether a snapshot can be installed; see <see cref="RaftNode.MayInstall"/>. Must not be called within this loop.
     /// </summary>
     /// <param name="snapshot">The snapshot.</param>
-    /// <param name="lacking">An entry that the log must lack, or null.</param>
+    /// <param name="lacking">An entry that must not be in this node's log, or null.</param>
     public Task<bool> MayInstallAsync(ReceivedSnapshot snapshot, (LogIndex Index, Term Term)? lacking)
     {
         var answer = _options.Runtime.NewCompletion<bool>();
@@ -310,7 +310,7 @@ internal sealed class RaftLoop : IDisposable
     /// <summary>Splits the ticks since the loop went to sleep.</summary>
     /// <param name="elapsed">The number of ticks.</param>
     /// <param name="due">The tick at which the loop had to wake up, from 1.</param>
-    /// <returns>Ticks that had no effect, which passed before any input arrived; and ticks that may have one.</returns>
+    /// <returns>The ticks that had no effect and passed before any input arrived, and the ticks that may have an effect.</returns>
     internal static (int Idle, int Due) CountTicks(int elapsed, int due)
     {
         var idle = Math.Min(elapsed, due - 1);
@@ -591,8 +591,8 @@ internal sealed class RaftLoop : IDisposable
 
     private void ProcessReady(Ready ready)
     {
-        // This must be first: followers send their writes as soon as they know the leader, and it would ignore them if it did not know that
-        // it leads.
+        // This must be first: followers send their writes as soon as they know the leader, and the leader would ignore those writes if it
+        // did not yet know that it leads.
         PublishLeadership();
 
         // Committed entries that are already on disk need not wait for the messages and the sync.

@@ -16,7 +16,7 @@ internal sealed class ReadIndexBatcher(RaftNode core, ReadLease lease, int round
     /// <summary>Leaves time for a tick and two round trips before the lease ends.</summary>
     private static readonly TimeSpan _renewalInterval = 0.4 * LeaseHolders.LeaseTime;
 
-    // In the order of their arrival, each with the first round that began after it.
+    // The waiting reads in order of arrival, each with the first round that began after its arrival.
     private readonly List<(TaskCompletionSource<LogIndex> Waiter, long Round, LogIndex? Leased)> _reads = [];
     private long _round = firstContext;
     private int _roundTicks;
@@ -28,7 +28,7 @@ internal sealed class ReadIndexBatcher(RaftNode core, ReadLease lease, int round
     // they arrive.
     private bool _wasInTime = true;
 
-    /// <summary>Whether rounds become due without any input. Only a read asks again after a lease was refused or has ended.</summary>
+    /// <summary>Whether renewals become due without any input. After a lease was refused or has expired, only a read asks again.</summary>
     public bool Renews => lease.IsWanted(Now) && lease.FindIndex() is not null;
 
     private TimeSpan Now => core.Now!.Value;
@@ -58,7 +58,7 @@ internal sealed class ReadIndexBatcher(RaftNode core, ReadLease lease, int round
             return;
         }
 
-        // A read does not wait for a mere renewal, which would double its time.
+        // A read does not wait for a round that only renews the lease, because that would double its latency.
         _reads.RemoveAll(read => read.Waiter.Task.IsCompleted);
         var isNeeded = _reads.Exists(read => read.Leased is null);
         if (isNeeded || (!_isAsked && (Renews || _reads.Count > 0) && Now - _askedAt >= _renewalInterval))
@@ -77,7 +77,7 @@ internal sealed class ReadIndexBatcher(RaftNode core, ReadLease lease, int round
     }
 
     /// <summary>
-    /// Answers the reads of a round. It may have been repeated meanwhile: on a distant link, every response is that late.
+    /// Answers the reads of a round, even if the round has been repeated since: on a slow link, every response is that late.
     /// </summary>
     public void Confirm(ReadState confirmed)
     {

@@ -26,7 +26,7 @@ internal sealed class ReadLease(NodeRuntime runtime)
     /// <param name="askedAt">
     /// When this node asked. The lease is timed from then, because the answer may have been in transit for longer than the leader waits.
     /// </param>
-    /// <param name="index">What was committed before it.</param>
+    /// <param name="index">The commit index when the lease was granted.</param>
     public void Granted(TimeSpan askedAt, LogIndex index) => _grant = new(askedAt + LeaseHolders.LeaseTime, index);
 
     /// <summary>

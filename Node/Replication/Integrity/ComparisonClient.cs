@@ -17,14 +17,14 @@ internal sealed class ComparisonClient(Func<NodeId, bool> isConnected, Action<No
     /// <summary>How long to wait for a node that is not connected, because it may be reconnecting.</summary>
     private const int UnreachableMaxMs = 1000;
 
-    /// <summary>How long to wait for a node that does not reply, or has not reached the entry. There is no limit while it reads.</summary>
+    /// <summary>How long to wait for a node that is silent or behind. There is no limit while a node is reading its databases.</summary>
     private const int StalledMaxMs = 15_000;
 
     private readonly ConcurrentDictionary<LogIndex, Channel<(NodeId From, ComparisonReply Reply)>> _replies = [];
 
     public void Receive(NodeId from, ComparisonReply reply) => _replies.GetValueOrDefault(reply.Index)?.Writer.TryWrite((from, reply));
 
-    /// <summary>Waits until each node has sent its reports, or is not expected to.</summary>
+    /// <summary>Waits until each node has sent its reports, or is no longer expected to send them.</summary>
     /// <param name="isEnough">Gets the replies so far, and returns whether the other nodes are no longer needed.</param>
     /// <returns>A reply for each node, in the stage <see cref="ComparisonStage.Done"/> or <see cref="ComparisonStage.Unable"/>.</returns>
     public async Task<Dictionary<NodeId, ComparisonReply>> GatherAsync(

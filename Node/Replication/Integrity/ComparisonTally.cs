@@ -5,10 +5,10 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>What a node reports about one database at the entry of a comparison.</summary>
-/// <param name="Hash">The hash of its content; 0 if the node has no such database, or cannot open it.</param>
+/// <param name="Hash">The hash of the database's content; 0 if the node has no such database, or cannot open it.</param>
 /// <param name="Damage">What SQLite found wrong with the file, or null.</param>
 /// <param name="HasAllRows">Whether all rows could be read.</param>
-/// <param name="Problem">Why the node could not check it, which says nothing about the content; otherwise null.</param>
+/// <param name="Problem">Why the node could not check the database, which says nothing about its content; otherwise null.</param>
 internal sealed record DatabaseReport(UInt128 Hash, string? Damage = null, bool HasAllRows = true, string? Problem = null)
 {
     /// <summary>The file's mark, or null.</summary>
@@ -18,8 +18,8 @@ internal sealed record DatabaseReport(UInt128 Hash, string? Damage = null, bool 
     public long CopyArrival { get; init; }
 
     /// <summary>
-    /// The digests of its tables, as <see cref="Database.Comparison.ContentCodec"/> encodes them. They only tell operators where replicas
-    /// differ. Empty unless the database was compared alone.
+    /// The digests of the database's tables, as <see cref="Database.Comparison.ContentCodec"/> encodes them. They only tell operators where
+    /// replicas differ. Empty unless the database was compared on its own.
     /// </summary>
     public ReadOnlyMemory<byte> Tables { get; init; }
 
@@ -43,7 +43,7 @@ internal sealed class ComparisonTally
 
     /// <param name="members">The current members, whose voters decide.</param>
     /// <param name="reports">One for each node that should be compared.</param>
-    /// <param name="kept">A node whose content is right by an operator's decision, unless it has damage of its own; or null.</param>
+    /// <param name="kept">The node whose copy an operator has chosen to keep, or null. Ignored if that copy has damage of its own.</param>
     /// <param name="alarm">The database's alarm, or null.</param>
     public ComparisonTally(
         Membership members,
@@ -72,7 +72,7 @@ internal sealed class ComparisonTally
     /// <summary>The nodes with the right content; empty if that is not known.</summary>
     public IReadOnlyList<NodeId> Healthy { get; }
 
-    /// <summary>Whether the operator's choice has decided instead of a majority.</summary>
+    /// <summary>Whether an operator's choice decided the outcome, instead of a majority.</summary>
     public bool IsKept { get; }
 
     /// <summary>The node that the others are compared with; null if no node has checked the database.</summary>
@@ -142,7 +142,7 @@ internal sealed class ComparisonTally
             >= Quorum.Size(_voters.Length)
         || IsRejectedByAll(equal);
 
-    /// <summary>An absent voter may be the leader on which the commit has succeeded, so a majority is not enough.</summary>
+    /// <summary>Whether all voters rejected the commit. A majority is not enough: it may have succeeded on an absent leader.</summary>
     private bool IsRejectedByAll(IEnumerable<NodeId> equal) =>
         _voters.All(voter => equal.Contains(voter) && MarkOf(voter) is { IsOfRejection: true });
 

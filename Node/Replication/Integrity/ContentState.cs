@@ -3,18 +3,18 @@ namespace DistDb.Node.Replication.Integrity;
 /// <summary>The stage of a file in its repair.</summary>
 internal enum ContentState
 {
-    /// <summary>It follows the log.</summary>
+    /// <summary>The file is in use, and applies the log's entries.</summary>
     Good,
 
-    /// <summary>A bug keeps its lane from applying an entry. It stays in place until a copy with that entry has arrived.</summary>
+    /// <summary>A bug prevents the lane from applying an entry. The file stays until a copy that includes the entry arrives.</summary>
     Stopped,
 
-    /// <summary>It is bad, and its lane will set it aside.</summary>
+    /// <summary>The file is bad, and its lane will move it to quarantine.</summary>
     Condemned,
 
-    /// <summary>It was bad or lost, and the node waits for a copy.</summary>
+    /// <summary>The file was bad or lost, and the node is waiting for a copy.</summary>
     Missing,
 
-    /// <summary>Nothing was wrong with it, but the node has skipped entries that change it, and waits for a copy.</summary>
+    /// <summary>The file was intact, but the node has skipped entries that change it, and is waiting for a copy.</summary>
     Outdated,
 }

@@ -32,7 +32,7 @@ internal sealed class CopyRecords
 
     /// <summary>Reads the records, and deletes the databases whose installation an earlier process has not completed.</summary>
     /// <param name="folder">The node's directory. Its databases are closed.</param>
-    /// <param name="position">Tells when a copy arrives.</param>
+    /// <param name="position">Provides the log position at which a copy arrives.</param>
     /// <param name="runtime">The node's runtime.</param>
     /// <exception cref="IOException">The file cannot be read.</exception>
     public CopyRecords(NodeFolder folder, ReplicaPosition position, NodeRuntime runtime)
@@ -71,7 +71,7 @@ internal sealed class CopyRecords
         Save();
     }
 
-    /// <summary>The last entry that a file has received with a copy, and not executed; zero if there is none.</summary>
+    /// <summary>The last entry that a file received as part of a copy, instead of executing it; zero if there is none.</summary>
     public LogIndex IndexOf(string name) => Find(name).Index;
 
     /// <summary>
@@ -81,8 +81,8 @@ internal sealed class CopyRecords
     public LogIndex ArrivalOf(string name) => Find(name).Arrival;
 
     /// <summary>Records a copy. The record is on disk when this method returns.</summary>
-    /// <param name="name">Its file.</param>
-    /// <param name="index">The last entry that it includes.</param>
+    /// <param name="name">The name of the copied database.</param>
+    /// <param name="index">The last entry that the copy includes.</param>
     /// <param name="isComplete">False if the file must be deleted after a crash.</param>
     public void Add(string name, LogIndex index, bool isComplete)
     {
@@ -95,7 +95,7 @@ internal sealed class CopyRecords
 
         if (exists)
         {
-            // A new node copies thousands of databases, and must not write all records for each.
+            // Append, because a new node copies thousands of databases, and must not rewrite all records for each copy.
             DurableFile.Append(_path, LineOf(name, copy));
         }
         else
@@ -136,7 +136,7 @@ internal sealed class CopyRecords
     /// <exception cref="IOException">The disk failed.</exception>
     public void Sweep()
     {
-        // A write would wait for room, and with it all other periodic work of the node, which may be what makes room.
+        // On a full disk, saving would block all other periodic work of the node, including work that may free space.
         if (!Volatile.Read(ref _isChanged) || DiskAccount.Of(_path).Room is { IsFull: true } or { IsStalled: true })
         {
             return;

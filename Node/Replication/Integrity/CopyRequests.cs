@@ -25,7 +25,7 @@ internal sealed class CopyRequests(
     TimeProvider time
 )
 {
-    /// <summary>The pause after a copy that could not be installed. Otherwise it would be sent again and again at full speed.</summary>
+    /// <summary>The pause after a copy that could not be installed. Without it, the copy would be resent in a tight loop.</summary>
     private const long PauseMs = 500;
 
     /// <summary>
@@ -40,7 +40,7 @@ internal sealed class CopyRequests(
     private readonly Dictionary<string, LogIndex> _minIndexes = [];
     private long _pausedUntilMs = long.MinValue;
 
-    // In the order of their installation. Only the first one may be in progress.
+    // The copies that have arrived, in installation order. Only the first may be in the process of being installed.
     private readonly OrderedDictionary<string, ReceivedSnapshot> _arrived = [];
     private bool _isInstalling;
     private long _busyAtMs = time.GetTickMs();
@@ -75,7 +75,7 @@ internal sealed class CopyRequests(
     /// <summary>The databases whose files stay in place until their copies have arrived.</summary>
     private IEnumerable<string> Kept => health.Faulty.Where(file => file.Value.AwaitsReplacement).Select(file => file.Key);
 
-    /// <summary>The leader no longer has the entries that this node needs next. It says so with each heartbeat.</summary>
+    /// <summary>Handles the leader's report, sent with each heartbeat, that it no longer has this node's next entries.</summary>
     public void OnLacksEntries(NodeId leader, LogIndex baseIndex)
     {
         lock (_lock)
@@ -102,7 +102,7 @@ internal sealed class CopyRequests(
         }
     }
 
-    /// <summary>Whether an offer is of use.</summary>
+    /// <summary>Whether this node needs the snapshot that a peer offers.</summary>
     public bool Accepts(SnapshotOffer offer)
     {
         lock (_lock)
@@ -112,7 +112,7 @@ internal sealed class CopyRequests(
         }
     }
 
-    /// <summary>A snapshot has arrived. The next one is fetched while it is installed.</summary>
+    /// <summary>Queues a received snapshot for installation. The next snapshot is fetched in the meantime.</summary>
     public void OnReceived(ReceivedSnapshot snapshot)
     {
         bool isNew;
@@ -161,11 +161,11 @@ internal sealed class CopyRequests(
     }
 
     /// <summary>
-    /// Returns the entry after which the log must keep all others, because a requested copy will apply them; null if there is no such copy.
-    /// </summary>
+    /// Returns the index after which the log must keep all entries, because they will be applied to a requested copy; null if there is no
+    /// such copy.</summary>
     /// <param name="logBytes">The current size of the log.</param>
     /// <param name="logBytesMax">Nothing is kept if the log is larger than both this limit and the copy that is being transferred.</param>
-    /// <param name="baseIndex">The log has the entries after this one. A copy from before it is of no use any more.</param>
+    /// <param name="baseIndex">The log contains the entries after this index. An older copy can no longer catch up.</param>
     public LogIndex? KeepLogAfter(long logBytes, long logBytesMax, LogIndex baseIndex)
     {
         var isTooLarge = logBytes > Math.Max(logBytesMax, receiver.Progress?.Total ?? 0);
@@ -185,7 +185,7 @@ internal sealed class CopyRequests(
         }
     }
 
-    /// <summary>What is being done to get a file, as a sentence.</summary>
+    /// <summary>Describes the progress of fetching a file, as a sentence.</summary>
     public string Describe(string name)
     {
         var (progress, failure) = (receiver.Progress, receiver.Failure);
@@ -255,7 +255,7 @@ internal sealed class CopyRequests(
     /// <summary>The request that is due and its donor, or null. The caller holds the lock.</summary>
     private (NodeId Donor, SnapshotRequest Request)? NextRequest(ReceivedSnapshot? deferred, bool isArriving)
     {
-        // The leader sends the cluster's file, and the databases that are missing are known only afterwards.
+        // Wait for the cluster's file from the leader first, because it determines which databases are missing.
         var awaitsCluster = _arrived.ContainsKey(DatabaseName.Cluster) || (deferral.LacksEntries && health.CanServe(DatabaseName.Cluster));
         if (((awaitsCluster || _arrived.Count >= ArrivedMax) && deferred is null) || time.GetTickMs() < _pausedUntilMs)
         {
@@ -263,7 +263,7 @@ internal sealed class CopyRequests(
             return null;
         }
 
-        // Databases that were written lately come first, because clients probably wait for them.
+        // Recently written databases come first, because clients are probably waiting for them.
         bool IsWantedNow(string name) => IsWanted(name, deferred);
         var names = deferred?.Positions.Keys ?? databases.Missing.All.Keys.Concat(Kept).Append(DatabaseName.Cluster);
         turns.Advance(isArriving, IsWantedNow, round: names.Where(IsWantedNow).OrderByDescending(databases.PositionOf));
@@ -278,7 +278,7 @@ internal sealed class CopyRequests(
         return (turn.Donor, new(_minIndexes[turn.Name], turn.Name));
     }
 
-    /// <summary>The cluster's file that may wait for the databases which have changed, or null. The caller holds the lock.</summary>
+    /// <summary>The received cluster's file, if its installation may wait for the changed databases. The caller holds the lock.</summary>
     private ReceivedSnapshot? FindDeferred() =>
         !_isInstalling
         && _arrived.Values.FirstOrDefault() is { IsOfCluster: true } first

@@ -25,7 +25,7 @@ internal sealed partial class CopyTurns(
     /// <summary>If nothing arrives for this long, the next donor or database gets its turn.</summary>
     public const long TurnMs = 2000;
 
-    /// <summary>How long a peer whose file may be bad is asked last. By then, it has probably been compared.</summary>
+    /// <summary>How long a peer whose file may be bad is the last to be asked. By then, its file has probably been compared.</summary>
     private const long AvoidedMs = 10_000;
 
     private readonly Dictionary<string, (NodeId Peer, long SinceMs)> _avoided = [];
@@ -53,7 +53,7 @@ internal sealed partial class CopyTurns(
     public void OnDelivered(NodeId peer) => _ranks[peer] = -++_rankCount;
 
     /// <summary>
-    /// Puts a peer last in line for a file for a while, replacing the peer of any earlier call. Pass null to avoid no peer.
+    /// Makes a peer the last choice for a file for a while, replacing any earlier choice. Pass null to avoid no peer.
     /// </summary>
     public void Avoid(string name, NodeId? peer)
     {
@@ -83,11 +83,11 @@ internal sealed partial class CopyTurns(
         var donors = directory.Peers.Where(peer => reports.IsTrusted(peer, name));
         if (!donors.Any() && hasAlarm(name))
         {
-            // A marked file is better than none. Otherwise one tenant could keep this node incomplete, and the log from being truncated.
+            // A marked file is better than none. Otherwise one tenant could keep this node incomplete, and prevent log truncation.
             donors = directory.Peers.Where(peer => reports.TroubleOf(peer) < int.MaxValue);
         }
 
-        // Another donor is preferred to one whose last copy was bad, but without another one the database must not wait.
+        // A donor whose last copy was bad is asked last, but is not excluded, because it may be the only donor.
         var avoided = _avoided.TryGetValue(name, out var last) && IsRecent(last.SinceMs) ? last.Peer : (NodeId?)null;
         return donors.OrderBy(peer => (peer == avoided, !directory.Membership.IsVoter(peer), _ranks.GetValueOrDefault(peer), peer.Value));
     }
@@ -95,7 +95,7 @@ internal sealed partial class CopyTurns(
     /// <summary>Continues the current turn, switching to the next donor if nothing arrives, or begins the turn of the next file.</summary>
     /// <param name="isArriving">Whether a snapshot is arriving.</param>
     /// <param name="isWanted">Whether a file must still be fetched.</param>
-    /// <param name="round">The files of a new round, in their order. It is enumerated only if one begins.</param>
+    /// <param name="round">The files for a new round, in order. Enumerated only if a new round begins.</param>
     public void Advance(bool isArriving, Func<string, bool> isWanted, IEnumerable<string> round)
     {
         var next = Current is { } turn && isWanted(turn.Name) ? Continue(turn, isArriving) : null;

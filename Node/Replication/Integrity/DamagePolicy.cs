@@ -26,7 +26,7 @@ internal sealed class DamagePolicy(
     TimeProvider time
 )
 {
-    /// <summary>Clients can raise a suspicion at will. After each check, the next one waits this many times as long as it took.</summary>
+    /// <summary>Clients can trigger checks at will, so each check is followed by a pause of this multiple of its duration.</summary>
     private const int PauseFactor = 20;
 
     /// <summary>The time for which a check may delay other writes. Larger files are left to a comparison.</summary>

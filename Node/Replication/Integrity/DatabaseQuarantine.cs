@@ -22,11 +22,11 @@ internal static class DatabaseQuarantine
     public const string MarkerName = "repairing";
 
     /// <summary>
-    /// Number of directories to keep. Older ones are deleted, so that a disk that damages files again and again does not fill up.
+    /// The number of directories to keep. Older ones are deleted, so that a disk that keeps damaging files does not fill up.
     /// </summary>
     private const int KeptMax = 5;
 
-    /// <summary>Number of files to keep of one database, so that one tenant's repairs do not displace the files of all others.</summary>
+    /// <summary>The number of files to keep per database, so that one tenant's repairs do not evict other tenants' files.</summary>
     private const int KeptPerDatabaseMax = 2;
 
     /// <summary>The path of a new directory for damaged files.</summary>
@@ -64,7 +64,7 @@ internal static class DatabaseQuarantine
         return FileHealth.Good.Condemned(words[4], since).SetAside(Path.Combine(folder.QuarantinePath, words[2]), minIndex);
     }
 
-    /// <summary>The repair is complete.</summary>
+    /// <summary>Deletes the marker file, because the repair is complete.</summary>
     public static void End(NodeFolder folder)
     {
         File.Delete(MarkerPath(folder));
@@ -81,7 +81,7 @@ internal static class DatabaseQuarantine
         }
     }
 
-    /// <summary>Deletes all but the newest directories that contain only one database.</summary>
+    /// <summary>Deletes all but the newest of the directories that contain only the given database.</summary>
     public static void DeleteOldestOf(NodeFolder folder, string database)
     {
         var folders = Directory.Exists(folder.QuarantinePath) ? Directory.GetDirectories(folder.QuarantinePath, "databases-*") : [];

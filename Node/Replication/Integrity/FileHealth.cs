@@ -22,13 +22,13 @@ internal sealed record FileHealth
     /// <summary>Why the file is stopped or being replaced, as a sentence; otherwise null.</summary>
     public string? Reason { get; private init; }
 
-    /// <summary>When it was found to be bad.</summary>
+    /// <summary>When the file was found to be bad.</summary>
     public DateTimeOffset Since { get; private init; }
 
     /// <summary>The directory to which the bad file was moved; null if it is still in place, or there was none.</summary>
     public string? QuarantineFolder { get; private init; }
 
-    /// <summary>An entry that the copy of the cluster's file must include: clients have seen it, or the log begins there.</summary>
+    /// <summary>The entry that a copy of the cluster's file must include, because clients saw it or the log begins there.</summary>
     public LogIndex MinIndex { get; private init; }
 
     /// <summary>The mark in the file, or null.</summary>
@@ -42,14 +42,14 @@ internal sealed record FileHealth
 
     /// <summary>
     /// Whether the file <see cref="HasDamagedPage"/>, and a peer seems to have an intact copy. Clients are then better served by that peer.
-    /// Without one, they use this file, and only the statements that need the page fail.
+    /// Without such a peer, they use this file, and only the statements that need the damaged page fail.
     /// </summary>
     public bool HasDonor { get; private init; }
 
-    /// <summary>The copies that have replaced bad content since a comparison last confirmed the file.</summary>
+    /// <summary>The number of copies that have replaced bad content since a comparison last confirmed the file.</summary>
     public int RepairCount { get; private init; }
 
-    /// <summary>Whether the file is given up, and its copy is not installed yet.</summary>
+    /// <summary>Whether the file is no longer used, and its replacement is not installed yet.</summary>
     public bool IsBeingReplaced => State is ContentState.Condemned or ContentState.Missing or ContentState.Outdated;
 
     /// <inheritdoc cref="ContentState.Outdated"/>
@@ -64,10 +64,10 @@ internal sealed record FileHealth
     /// <summary>Whether the file is still in place, but the node fetches a copy to replace it.</summary>
     public bool AwaitsReplacement => IsStopped || HasDonor;
 
-    /// <summary>Whether it serves at least local reads.</summary>
+    /// <summary>Whether the file can serve at least local reads.</summary>
     public bool CanRead => State == ContentState.Good && !HasDonor;
 
-    /// <summary>Whether it serves all requests, and may execute writes as the leader.</summary>
+    /// <summary>Whether the file can serve all requests, including writes if this node is the leader.</summary>
     public bool CanServe => CanRead && Mark is null;
 
     /// <summary>
@@ -103,14 +103,14 @@ internal sealed record FileHealth
         (this with { Mark = mark, RepairCount = mark is null ? RepairCount : 0 }).Dated(now);
 
     /// <summary>A page has had a wrong checksum, now or earlier.</summary>
-    /// <param name="hasDonor">Whether a peer seems to have a good file now. It does not count once several copies were bad.</param>
+    /// <param name="hasDonor">Whether a peer seems to have a good file now. Ignored once several copies have been bad.</param>
     public FileHealth FoundDamagedPage(bool hasDonor, DateTimeOffset now) =>
         IsBeingReplaced ? this : (this with { HasDamagedPage = true, HasDonor = hasDonor && RepairCount < RepairCountMax }).Dated(now);
 
     /// <summary>The damaged page belonged to a file that is gone.</summary>
     public FileHealth LostDamagedPage() => (this with { HasDamagedPage = false, HasDonor = false }).Dated(Since);
 
-    /// <summary>Its lane cannot apply the next entry.</summary>
+    /// <summary>The file's lane cannot apply the next entry.</summary>
     /// <param name="reason">Why, as a sentence.</param>
     public FileHealth Stopped(string reason, DateTimeOffset now) =>
         State == ContentState.Good ? this with { State = ContentState.Stopped, Reason = reason, Since = now } : this;
@@ -142,7 +142,7 @@ internal sealed record FileHealth
         (IsBeingReplaced ? this : this with { State = ContentState.Outdated, Reason = reason, Since = now }).SetAside(null, MinIndex);
 
     /// <summary>A copy of another node's file is in place.</summary>
-    /// <param name="isOfConfirmed">Whether a comparison had confirmed that file. If not, a bad copy says nothing about this node.</param>
+    /// <param name="isOfConfirmed">Whether a comparison confirmed the donor's file. If not, a bad copy is not this node's fault.</param>
     public FileHealth Installed(bool isOfConfirmed = true)
     {
         Invariant.Check(State is ContentState.Missing or ContentState.Outdated, "only a wanted copy is installed");

@@ -5,8 +5,8 @@ using DistDb.Node.Platform;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Holds the <see cref="FileHealth"/> of each of this node's files. A database depends only on its own file and on the cluster's. Where a
-/// member takes a database, null means all of them, and <see cref="DatabaseName.Cluster"/> none. Thread safe.
+/// Holds the <see cref="FileHealth"/> of each of this node's files. A database depends only on its own file and on the cluster's file. As a
+/// database argument, null means all databases, and <see cref="DatabaseName.Cluster"/> means only the cluster's file. Thread safe.
 /// </summary>
 internal sealed class HealthMonitor(NodeRuntime runtime)
 {
@@ -60,7 +60,7 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
     /// <inheritdoc cref="FileHealth.IsOutdated"/>
     public bool IsOutdated(string? database) => FindFailing(database, static file => !file.IsOutdated) is not null;
 
-    /// <summary>The first file that a database depends on and that fails a test, preferably the cluster's; or null.</summary>
+    /// <summary>The first file that a database depends on and that fails a test, or null. The cluster's file is tested first.</summary>
     public string? FindFailing(string? database, Func<FileHealth, bool> test)
     {
         var files = _files;
@@ -74,7 +74,7 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
             files.FirstOrDefault(file => !test(file.Value)).Key;
     }
 
-    /// <summary>Applies an event to a file. Only <see cref="RepairCoordinator"/> does.</summary>
+    /// <summary>Applies an event to a file's health. Only <see cref="RepairCoordinator"/> calls this.</summary>
     public void Update(string name, Func<FileHealth, FileHealth> apply)
     {
         TaskCompletionSource changed;

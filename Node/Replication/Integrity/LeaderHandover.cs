@@ -30,7 +30,7 @@ internal sealed partial class LeaderHandover(
     private long _soundAtMs = options.Runtime.Time.GetTickMs();
 
     /// <summary>
-    /// If this node leads, transfers leadership and waits a moment for that. A worker calls it before it discards all files.
+    /// If this node is the leader, transfers leadership and waits briefly for that. A worker calls this before discarding all files.
     /// </summary>
     public void TransferNow()
     {
@@ -52,7 +52,7 @@ internal sealed partial class LeaderHandover(
             return;
         }
 
-        // An election pauses the writes of all databases, so one database must have waited for a while.
+        // An election pauses the writes of all databases, so it is only worthwhile after a database has been blocked for a while.
         var hasWaited = (now - _soundAtMs >= PatienceMs && preference.HasMoreTrouble) || now - _abreastAtMs >= BacklogPatienceMs;
         if (
             health.IsReplacingAll

@@ -12,10 +12,10 @@ namespace DistDb.Node.Replication.Integrity;
 /// coordinator asks (<see cref="VerificationRun"/>), so old comparison entries in the log cost nothing. Thread safe.
 /// </summary>
 /// <param name="databases">This node's databases.</param>
-/// <param name="position">How far they have applied the log.</param>
+/// <param name="position">How far the databases have applied the log.</param>
 /// <param name="startedAfter">The end of the log when this process started.</param>
-/// <param name="copies">Knows which of them are copies.</param>
-/// <param name="health">Knows which of them are stopped.</param>
+/// <param name="copies">Reports which databases are copies.</param>
+/// <param name="health">Reports which databases are stopped.</param>
 /// <param name="findObstacle">Returns why this node will not reach a comparison soon, as a clause, or null.</param>
 /// <param name="send">Sends a message to a node, which may be this one.</param>
 /// <param name="problem">Called with problems that an operator should know about.</param>
@@ -31,10 +31,10 @@ internal sealed class LocalComparisons(
     Action<string> problem
 )
 {
-    /// <summary>Enough for every node to coordinate one. Each prevents SQLite from resetting write-ahead logs.</summary>
+    /// <summary>Enough for every node to coordinate a comparison. Each open comparison keeps SQLite from resetting its WALs.</summary>
     private const int OpenMax = 8;
 
-    /// <summary>The coordinator asks twice a second, until it has the reports.</summary>
+    /// <summary>A comparison ends after this long without a request. An active coordinator asks twice a second.</summary>
     private const long IdleMaxMs = 15_000;
 
     /// <summary>Maximum size of the digests of a database's tables, which must fit into one message. Enough for 100,000 tables.</summary>
@@ -47,9 +47,9 @@ internal sealed class LocalComparisons(
     private readonly Dictionary<NodeId, ComparisonRequest> _early = [];
     private LogIndex? _firstRead;
 
-    /// <summary>Whether this node has had its current content since it took part in a comparison at this entry or an earlier one.</summary>
+    /// <summary>Whether this node took part in a comparison at or before this entry, and still has the same content.</summary>
     /// <param name="database">
-    /// The database, if the comparison was of one alone. A copy of it that has arrived since counts as different content.
+    /// The database, if it was compared on its own. A copy of it that has arrived since counts as different content.
     /// </param>
     public bool HasContentOf(LogIndex index, string? database = null)
     {
@@ -73,14 +73,14 @@ internal sealed class LocalComparisons(
         }
     }
 
-    /// <summary>Keeps the state at an entry. It neither waits nor uses the disk; see <see cref="DatabaseSet.Pin"/>.</summary>
+    /// <summary>Pins the databases at an entry. It neither waits nor uses the disk; see <see cref="DatabaseSet.Pin"/>.</summary>
     public void Begin(LogIndex index, CompareOperation operation)
     {
         Comparison? comparison = null;
         Comparison? evicted = null;
         lock (_lock)
         {
-            // Make room by ending one that no coordinator has requested.
+            // Make room by ending a comparison that no coordinator has asked about.
             if (_open.Count >= OpenMax && _open.FirstOrDefault(c => c.Value.Work is null) is { Value: not null } unused)
             {
                 _open.Remove(unused.Key, out evicted);
@@ -106,12 +106,12 @@ internal sealed class LocalComparisons(
         });
     }
 
-    /// <summary>Sends the reports if they are ready. Otherwise says so, and sends them when they are.</summary>
+    /// <summary>Answers a coordinator with the reports if they are ready. Otherwise replies with the stage, and sends them later.</summary>
     public void Answer(NodeId from, ComparisonRequest request)
     {
         var obstacle = findObstacle();
 
-        // Begin precedes the entry.
+        // Begin is called before its entry is applied, so a comparison that is missing after that will never be opened.
         var isPast = position.AppliedOf(DatabaseName.Cluster) >= request.Index;
         ComparisonReply reply;
         lock (_lock)
@@ -121,7 +121,7 @@ internal sealed class LocalComparisons(
             comparison?.UsedAtMs = runtime.Time.GetTickMs();
             if (comparison is { IsComplete: true })
             {
-                // The coordinator may have the report of an earlier process, whose files have been changed since.
+                // Comparisons from before this process started do not count: the coordinator may have an earlier process's outdated report.
                 _firstRead ??= request.Index > startedAfter ? request.Index : null;
                 comparison.Work ??= Start(() => Read(from, request.Index, comparison));
                 reply = comparison.Reply ?? new(request.Index, ComparisonStage.Reading);
@@ -184,7 +184,7 @@ internal sealed class LocalComparisons(
         waiting.ForEach(early => Answer(early.Key, early.Value));
     }
 
-    /// <summary>Waits for a lane. Returns false if it is stopped, which must not keep the others from being compared.</summary>
+    /// <summary>Waits for a lane to reach an entry. Returns false if it is stopped, so that other databases are still compared.</summary>
     private async Task<bool> ReachAsync(string name, LogIndex index, CancellationToken ended)
     {
         if (position.AppliedOf(name) < index)
@@ -315,10 +315,10 @@ internal sealed class LocalComparisons(
 
         public CancellationToken Ended => _ended.Token;
 
-        /// <summary>Its databases that have not reached its entry, because they were stopped.</summary>
+        /// <summary>The databases that did not reach the comparison's entry, because their lanes were stopped.</summary>
         public HashSet<string> Stopped { get; } = [];
 
-        /// <summary>Whether all its other databases have reached its entry.</summary>
+        /// <summary>Whether all databases that are not stopped have reached the comparison's entry.</summary>
         public bool IsComplete { get; set; }
 
         public long UsedAtMs { get; set; }

@@ -40,7 +40,7 @@ internal sealed class OperatorVerifications(
         }
     }
 
-    /// <summary>Only a voter may keep its file, because the others could not count on another node to have the entries after it.</summary>
+    /// <summary>Only a voter's file may be kept, because other nodes cannot rely on a non-voter to have the entries after it.</summary>
     private Failure? RefusalToKeep(string database) =>
         !databases.HasFile(database) ? DatabaseSet.NoSuchDatabase(database)
         : health.Of(database) is not { State: ContentState.Good, HasDamagedPage: false }

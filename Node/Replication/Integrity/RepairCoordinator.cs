@@ -50,7 +50,7 @@ internal sealed partial class RepairCoordinator(
 
     private readonly ConcurrentDictionary<string, long> _keptAt = [];
 
-    /// <summary>Raised with a file that is no longer good. A peer may be fetching it; that must end, or the damage would spread.</summary>
+    /// <summary>Raised with a file that is no longer good. Any transfer of it to a peer must stop, or the damage would spread.</summary>
     public event Action<string>? Withdrawn;
 
     private DateTimeOffset Now => options.Runtime.Time.GetUtcNow();
@@ -59,7 +59,7 @@ internal sealed partial class RepairCoordinator(
     internal static string DescribeDamagedPage(string name) =>
         $"A page of this node's database \"{name}\" has a wrong checksum, because the disk or another program has changed it.";
 
-    /// <summary>Takes note of what the start has found.</summary>
+    /// <summary>Records the state of the files that was found at startup.</summary>
     /// <param name="cluster">The health of the cluster's file.</param>
     public void Start(FileHealth cluster)
     {
@@ -87,7 +87,7 @@ internal sealed partial class RepairCoordinator(
         }
     }
 
-    /// <summary>Sets stopped files aside if they hold up an operation, which all other databases may need. Called regularly.</summary>
+    /// <summary>Sets stopped files aside if they block an operation that other databases may depend on. Called regularly.</summary>
     public void Sweep()
     {
         foreach (var (name, file) in health.Faulty.Where(file => file.Value.IsStopped && scheduler.BlocksOperation(file.Key)))
@@ -122,12 +122,12 @@ internal sealed partial class RepairCoordinator(
 
     // Condemn
 
-    /// <summary>Applies a verdict, before its entry is committed in the cluster's file. Needs the lanes of that entry.</summary>
+    /// <summary>Applies a verdict before its entry is committed to the cluster's file. The caller holds the entry's lanes.</summary>
     public void Apply(RepairOperation verdict, EntryContext entry)
     {
         var (name, self) = (verdict.Name, directory.Self.Value);
 
-        // A copy that has arrived since the comparison is not the file that it has found wrong.
+        // A copy that arrived after the comparison is not the file that the comparison found to be wrong.
         var isWrong = verdict.Keeper is { } keeper
             ? keeper != log.LogId
             : verdict.Replaced.Contains(self) && copies.ArrivalOf(name).Value < verdict.ComparedAt;
@@ -200,7 +200,7 @@ internal sealed partial class RepairCoordinator(
 
     // Set aside
 
-    /// <summary>Moves a database's bad file to quarantine. Needs its lane, which skips its entries from now on.</summary>
+    /// <summary>Moves a database's bad file to quarantine. The caller holds the lane, which skips its entries from now on.</summary>
     /// <exception cref="DatabaseTamperedException">There is no other node to copy it from.</exception>
     public void SetAside(RepairRequest request)
     {
@@ -216,8 +216,8 @@ internal sealed partial class RepairCoordinator(
     }
 
     /// <summary>
-    /// Moves all files to quarantine. Needs all lanes. Nothing is executed or applied until a snapshot from a peer is installed; the log
-    /// continues. Whether proposed writes are committed is decided by the log and the other nodes.
+    /// Moves all files to quarantine. The caller holds all lanes. Nothing is executed or applied until a peer's snapshot is installed, but
+    /// log replication continues. The log and the other nodes decide whether writes that were already proposed are committed.
     /// </summary>
     /// <param name="reason">The problem, as a sentence.</param>
     /// <exception cref="DatabaseTamperedException">There is no other node to copy them from.</exception>
@@ -241,13 +241,13 @@ internal sealed partial class RepairCoordinator(
         databases.MoveAside(marked.QuarantineFolder!);
         RequestAll(marked);
 
-        // A snapshot that could not be opened was being installed.
+        // If a snapshot could not be opened, its installation is still in progress, and must be ended.
         SnapshotInstallation.End(folder);
     }
 
     // Install
 
-    /// <summary>Installs the copy of a missing database. Needs its lane.</summary>
+    /// <summary>Installs the copy of a missing database. The caller holds the database's lane.</summary>
     /// <param name="snapshot">The copy. It is deleted if it cannot be used.</param>
     /// <param name="tryCatchUp">Applies the entries that the lane has skipped since the copy was made; false if it cannot.</param>
     public void Install(ReceivedSnapshot snapshot, Func<bool> tryCatchUp)
@@ -271,7 +271,7 @@ internal sealed partial class RepairCoordinator(
         OnInstalled(snapshot);
     }
 
-    /// <summary>A snapshot has replaced the cluster's file (<see cref="SnapshotInstaller"/>). Needs all lanes.</summary>
+    /// <summary>Called when a snapshot has replaced the cluster's file (<see cref="SnapshotInstaller"/>). Needs all lanes.</summary>
     public void OnClusterInstalled(ReceivedSnapshot snapshot)
     {
         LogSnapshotInstalled(snapshot.Index, databases.Missing.All.Count);
@@ -290,7 +290,7 @@ internal sealed partial class RepairCoordinator(
     /// <param name="reason">The problem, as a sentence.</param>
     public void OnClusterDamaged(ReceivedSnapshot snapshot, string reason)
     {
-        // It counts as a bad copy, or a donor that keeps sending it would fill the quarantine.
+        // Count the snapshot as a bad copy. Otherwise a donor that keeps sending it would fill the quarantine.
         health.Update(DatabaseName.Cluster, file =>
         {
             var bad = file.FoundOutdated(reason, Now).Installed().Condemned(reason, Now);
@@ -391,7 +391,7 @@ internal sealed partial class RepairCoordinator(
         ReportIfBeyondRepair(DatabaseName.Cluster);
     }
 
-    /// <summary>Installs a copy that lacks no entry, as most do when a node catches up. Returns false for any other.</summary>
+    /// <summary>Installs a copy that is up to date, as most are when a node catches up. Returns false for any other copy.</summary>
     private bool TryInstallCurrent(ReceivedSnapshot snapshot)
     {
         if (!databases.Missing.IsCurrent(snapshot.Database, snapshot.Path, out var timeMs))
@@ -409,7 +409,7 @@ internal sealed partial class RepairCoordinator(
     {
         var (name, isInstalled) = (snapshot.Database, false);
 
-        // Until it has caught up, the copy lacks entries that a start would not apply.
+        // Until the copy has caught up, it lacks entries that a restart would not apply, so it is recorded as incomplete.
         copies.Add(name, snapshot.Index, isComplete: false);
         try
         {
@@ -421,7 +421,7 @@ internal sealed partial class RepairCoordinator(
         }
         catch (Exception e) when (InternalErrors.IsBug(e))
         {
-            // The copy is deleted. The next one includes the entry that this node cannot apply.
+            // The copy is deleted. The next copy will include the entry that this node cannot apply.
             errors.Log(name, e);
         }
 
@@ -437,7 +437,7 @@ internal sealed partial class RepairCoordinator(
             DatabaseQuarantine.DeleteOldestOf(folder, name);
         }
 
-        // A database that is still missing may have its last copy there.
+        // The quarantine may hold the last copy of a database that is still missing.
         if (databases.Missing.All.IsEmpty)
         {
             DatabaseQuarantine.DeleteOldest(folder);

@@ -21,7 +21,7 @@ internal sealed partial class RepairReporter(HealthMonitor health, CopyRequests 
                 return IsFine(health.Of(DatabaseName.Cluster)) ? null : Describe(DatabaseName.Cluster);
             }
 
-            // A fault comes first, and then the copy that is in progress. A new node has too many outdated files to sort them all.
+            // Faulty files come first, then the copy in progress. A new node has too many outdated files to sort them all.
             var current = requests.Current;
             var failing = health.Faulty.Concat(health.Files.Where(f => f.Value.IsOutdated).Take(DatabasesMax)).ToList();
             if (current is not null && health.Of(current) is { IsOutdated: true } arriving)

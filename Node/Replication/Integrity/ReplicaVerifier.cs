@@ -65,7 +65,7 @@ internal sealed class ReplicaVerifier(
         }
     }
 
-    /// <summary>The running verification that this node began by itself, or null. The caller holds the lock.</summary>
+    /// <summary>The running verification that this node started automatically, or null. The caller holds the lock.</summary>
     private VerificationRun? Scheduled => _scheduled is { Task.IsCompleted: false, Run: var run } ? run : null;
 
     /// <inheritdoc cref="VerificationSchedule.IsConfirmed"/>
@@ -100,7 +100,7 @@ internal sealed class ReplicaVerifier(
     {
         lock (_lock)
         {
-            // Only another verification clears the findings that the last one shows to operators.
+            // Operators see the findings of the last full verification until another full verification clears them.
             _schedule.Replaced(database, runtime.Time.GetTickMs(), needsAll: _last is { Database: null, HasFindings: true });
         }
     }
@@ -141,7 +141,7 @@ internal sealed class ReplicaVerifier(
         return running.WaitAsync(cancellationToken);
     }
 
-    /// <summary>Compares one database, and has all other nodes replace theirs, unless this node's file is damaged.</summary>
+    /// <summary>Compares one database, and makes all other nodes replace their files of it, unless this node's file is damaged.</summary>
     /// <param name="logId">The id of this node's log.</param>
     /// <inheritdoc cref="VerifyAsync(bool, Caller, CancellationToken)" path="/exception"/>
     public Task<VerifyAnswer> KeepAsync(string database, ulong logId, Caller caller, CancellationToken cancellationToken) =>
@@ -281,7 +281,7 @@ internal sealed class ReplicaVerifier(
             return;
         }
 
-        // The check above is about the database, and this one only about this node's file. If that file was not compared, the result
+        // The check above is about the whole database; this check is only about this node's file. If that file was not compared, the result
         // is still logged.
         var isOfContent = local.HasContentOf(result.FirstIndex, result.Database);
         lock (_lock)

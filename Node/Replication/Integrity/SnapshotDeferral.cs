@@ -15,7 +15,7 @@ internal sealed class SnapshotDeferral(bool isReadReplica, TimeProvider time)
     /// <summary>If no copy makes progress for this long, something is wrong, or a database that is copied first was dropped.</summary>
     public const long PatienceMs = 10_000;
 
-    /// <summary>How often the log may outrun the copies that are fetched first, before this node follows the log without them.</summary>
+    /// <summary>How often the leader may truncate its log past a deferred snapshot before this node stops deferring snapshots.</summary>
     private const int OutrunCountMax = 3;
 
     // The leader's last message about entries that it no longer has.
@@ -38,7 +38,7 @@ internal sealed class SnapshotDeferral(bool isReadReplica, TimeProvider time)
     /// <summary>The cluster's file was installed, so this node follows the log again.</summary>
     public void OnInstalled() => (_lacked, _outrunCount) = (null, 0);
 
-    /// <summary>Returns whether the leader's log begins after a deferred file's entry by now. Each such answer is counted.</summary>
+    /// <summary>Returns whether the leader has truncated its log past a deferred snapshot, and counts each time that it has.</summary>
     public bool NoteIfOutrun(LogIndex deferred)
     {
         var isOutrun = deferred < _lacked?.BaseIndex;

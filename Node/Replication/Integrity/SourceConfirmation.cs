@@ -17,7 +17,7 @@ internal sealed class SourceConfirmation(
     NodeAvailability availability
 )
 {
-    /// <summary>Most clusters have a few templates. The limit only keeps dropped ones from accumulating.</summary>
+    /// <summary>Most clusters have only a few templates. The limit just keeps dropped templates from accumulating.</summary>
     private const int RememberedMax = 1000;
 
     // The hash of each template's bytes when it was last confirmed. The index of its last entry would not be enough, because damage does
@@ -29,8 +29,8 @@ internal sealed class SourceConfirmation(
 
     /// <summary>Compares a database on all nodes, unless the same bytes were confirmed before.</summary>
     /// <param name="name">The database.</param>
-    /// <param name="index">The entry as of which the caller has read it.</param>
-    /// <param name="copyIndex">Its <see cref="CopyIndexOf"/> before that.</param>
+    /// <param name="index">The entry at which the caller read the database.</param>
+    /// <param name="copyIndex">The result of <see cref="CopyIndexOf"/> before the caller read the database.</param>
     /// <param name="hash">A hash of the bytes that the caller has read; null if they will not be read again.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>Why those bytes must not be used, or null.</returns>

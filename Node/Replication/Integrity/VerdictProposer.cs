@@ -27,13 +27,13 @@ internal sealed partial class VerdictProposer(
     ILogger logger
 )
 {
-    /// <summary>The time that the coordinator of a comparison has for its verdict, before the leader compares again.</summary>
+    /// <summary>How long the leader waits for a coordinator's verdict before it compares the database again.</summary>
     private const long VerdictWaitMs = 2000;
 
     // The last comparison of each database that has needed a verdict or was under an alarm, and when its result arrived.
     private readonly ConcurrentDictionary<string, (VerificationResult Result, long AtMs)> _compared = [];
 
-    // The comparisons that have found this node's files wrong, with their times, and the databases whose alarm is being proposed.
+    // The comparisons that found this node's files to be wrong, with their times, and the databases for which an alarm is being proposed.
     private readonly ConcurrentDictionary<string, (LogIndex Index, long AtMs)> _doubted = [];
     private readonly ConcurrentDictionary<string, byte> _raising = [];
 
@@ -63,7 +63,7 @@ internal sealed partial class VerdictProposer(
 
         if (result.NeedsVerdict && result.HealthOf(directory.Self) >= ComparisonVerdict.Differs && VerdictOperation.IsOfClients(name))
         {
-            // The repair will take this file away, so it must not become the only one with the result of a later write.
+            // The repair will replace this file, so it must not become the only file that contains the result of a later write.
             _doubted[name] = (result.Index, runtime.Time.GetTickMs());
         }
 

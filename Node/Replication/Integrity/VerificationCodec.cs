@@ -8,7 +8,7 @@ namespace DistDb.Node.Replication.Integrity;
 /// <summary>
 /// Encodes reports and results for other nodes. Texts in brackets are optional.
 /// <code>
-/// reports     count, count x (hash: 16 bytes, [damage], has all rows: bool, [problem], mark: bytes, copy index,
+/// reports     count, count x (hash: 16 bytes, [damage], has all rows: bool, [problem], mark: bytes, copy arrival,
 ///             tables: bytes)
 /// result      index, duration in ms, repairs: bool, outcome: byte, count, count x verdict, count, count x difference,
 ///             scope: byte, [database], first index, listed at, database count, checks indexes: bool, needs a verdict: bool

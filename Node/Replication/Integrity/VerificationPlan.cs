@@ -6,13 +6,13 @@ namespace DistDb.Node.Replication.Integrity;
 /// <summary>Which databases a verification covers.</summary>
 internal enum VerificationScope
 {
-    /// <summary>All of them.</summary>
+    /// <summary>All databases.</summary>
     All,
 
-    /// <summary>Those that have changed since the last verification, and those that are due to be scrubbed.</summary>
+    /// <summary>The databases that have changed since the last verification, or are due to be scrubbed.</summary>
     Changed,
 
-    /// <summary>A single one, possibly as a part of a larger verification.</summary>
+    /// <summary>A single database, possibly as part of a larger verification.</summary>
     One,
 }
 
@@ -29,24 +29,24 @@ internal sealed record VerificationPlan(
     bool Repairs
 )
 {
-    /// <summary>Databases in one comparison. In the worst case, all of them are open at once.</summary>
+    /// <summary>The maximum number of databases in one comparison. In the worst case, all of them are open at once.</summary>
     public const int DatabasesMax = 32;
 
-    /// <summary>Bytes in a comparison of several databases. If one of them differs, it is read again.</summary>
+    /// <summary>The maximum total size of a comparison of several databases. A database that differs is read a second time.</summary>
     public const long BytesMax = 16 << 20;
 
     /// <summary>The node whose content is right by an operator's decision, and the id of its log; null if the majority decides.</summary>
     public (NodeId Node, ulong LogId)? Kept { get; init; }
 
     /// <summary>
-    /// The node whose file is about to be copied, or accepts no writes meanwhile; otherwise null. The comparison ends as soon as a
-    /// majority has settled that file.
+    /// The node whose file is about to be copied, or accepts no writes during the comparison; otherwise null. The comparison ends as soon
+    /// as a majority has decided whether that file is correct.
     /// </summary>
     public NodeId? Source { get; init; }
 
     /// <summary>
-    /// Whether a database that no node can compare is left out of the result. Otherwise a lost database would keep the copies of all others
-    /// from being confirmed.
+    /// Whether a database that no node can compare is left out of the result. Otherwise one lost database would prevent the copies of all
+    /// other databases from being confirmed.
     /// </summary>
     public bool IgnoresLost { get; init; }
 

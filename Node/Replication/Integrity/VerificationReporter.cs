@@ -6,7 +6,7 @@ namespace DistDb.Node.Replication.Integrity;
 /// <summary>Reports the results of comparisons to the log, the metrics and the repairs of this node.</summary>
 internal sealed partial class VerificationReporter(NodeId self, RepairCoordinator repair, NodeInstruments instruments, ILogger logger)
 {
-    /// <summary>A verification has ended, or has compared a database alone.</summary>
+    /// <summary>Reports the result of a verification, or of a comparison of a single database.</summary>
     /// <param name="result">The result.</param>
     /// <param name="isOfContent">Whether it is about this node's current content.</param>
     public void OnVerified(VerificationResult result, bool isOfContent)

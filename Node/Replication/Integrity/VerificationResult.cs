@@ -4,7 +4,7 @@ namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>The result of a verification, or of one of its comparisons: whether all replicas had the same content.</summary>
 /// <param name="Index">The entry of its last comparison.</param>
-/// <param name="At">When this node got it.</param>
+/// <param name="At">When this node received the result.</param>
 /// <param name="Duration">How long it took.</param>
 /// <param name="Repairs">Whether nodes that are not healthy replace their content.</param>
 /// <param name="Nodes">All members of the cluster, by id.</param>
@@ -22,7 +22,7 @@ internal sealed record VerificationResult(
     /// <summary>Maximum number of differing tables in a result.</summary>
     public const int DifferencesMax = 20;
 
-    /// <summary>Which databases it covers.</summary>
+    /// <summary>Which databases the result covers.</summary>
     public VerificationScope Scope { get; init; } = VerificationScope.One;
 
     /// <summary>The database, if this is the result for a single one; otherwise null.</summary>
@@ -34,7 +34,7 @@ internal sealed record VerificationResult(
     /// <summary>Whether all indexes of its databases were checked.</summary>
     public bool ChecksIndexes { get; init; }
 
-    /// <summary>Whether its coordinator proposes a verdict for its <see cref="Database"/>.</summary>
+    /// <summary>Whether the coordinator proposes a verdict for the <see cref="Database"/>.</summary>
     public bool NeedsVerdict { get; init; }
 
     /// <summary>The entry of its first comparison.</summary>
@@ -108,7 +108,7 @@ internal enum ComparisonVerdict
     /// <summary>There is no majority to compare it with.</summary>
     Undecided,
 
-    /// <summary>It did not report, or could not check its content.</summary>
+    /// <summary>The node did not report, or could not check its content.</summary>
     Silent,
 
     /// <summary>Different from the majority.</summary>

@@ -6,7 +6,7 @@ using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Integrity;
 
-/// <summary>How far a verification has come.</summary>
+/// <summary>The progress of a verification.</summary>
 /// <param name="DatabasesDone">The databases that were compared.</param>
 /// <param name="DatabasesTotal">The databases that it covers.</param>
 /// <param name="RowsRead">The rows that the coordinator has read.</param>
@@ -18,7 +18,7 @@ internal sealed record VerificationProgress(int DatabasesDone, int DatabasesTota
 /// in the log may then follow.
 /// </summary>
 /// <param name="plan">What to compare.</param>
-/// <param name="members">Returns the members. Those at its start are compared, but the current voters decide.</param>
+/// <param name="members">Returns the members. The members at the start of the run are compared, but the current voters decide.</param>
 /// <param name="submit">Appends a comparison or a verdict to the log.</param>
 /// <param name="alarmOf">Returns a database's alarm, or null.</param>
 /// <param name="client">Asks the members.</param>
@@ -49,7 +49,7 @@ internal sealed class VerificationRun(
     private readonly NodeId[] _nodes = [.. members().Members.Select(m => m.Id)];
     private readonly long _started = time.GetTimestamp();
 
-    // Nodes that have missed a comparison, with the reason. Waiting for them each time would take too long.
+    // Nodes that missed a comparison, with the reason. They are not asked again, because waiting for them would take too long.
     private readonly Dictionary<NodeId, string> _leftOut = [];
     private VerificationResult? _result;
     private volatile Position _position = new(0, 0, LogIndex.Zero);
@@ -114,10 +114,10 @@ internal sealed class VerificationRun(
         return new VerifyAnswer.Done(result);
     }
 
-    /// <summary>Operators do not know the cluster's file as a database.</summary>
+    /// <summary>Counts the databases without the cluster's file, which operators do not see as a database.</summary>
     private static int CountOf(IReadOnlyList<string> files) => files.Count(name => name != DatabaseName.Cluster);
 
-    /// <summary>Returns null when the databases were compared, or why no entry could be appended for that.</summary>
+    /// <summary>Returns null once the databases are compared, or the reason why a log entry could not be appended.</summary>
     private async Task<Failure?> CompareAsync(CompareOperation operation, CancellationToken cancellationToken)
     {
         var written = await submit(operation).WaitAsync(cancellationToken);
@@ -165,7 +165,7 @@ internal sealed class VerificationRun(
 
         if (suspects.Count > 0)
         {
-            // They may be back, and their reports may be needed.
+            // The nodes that were left out may be back, and their reports may be needed for a verdict.
             _leftOut.Clear();
         }
 
@@ -250,7 +250,7 @@ internal sealed class VerificationRun(
     }
 
     /// <summary>
-    /// Whether a majority has settled the <see cref="VerificationPlan.Source"/>, so that a frozen node need not delay it.
+    /// Whether a majority has decided on the file of the <see cref="VerificationPlan.Source"/>, so that a frozen node causes no delay.
     /// </summary>
     private bool HasVerdictOnSource(Dictionary<NodeId, ComparisonReply> replies)
     {

@@ -34,7 +34,7 @@ internal sealed class VerificationRunner(
     /// <summary>Sends a message to a node, which may be this one.</summary>
     public void Send(NodeId to, PeerMessage message) => send(to, message);
 
-    /// <summary>Ends the verifications that this node coordinates, now and later.</summary>
+    /// <summary>Cancels all current and future verifications that this node coordinates.</summary>
     public void Stop() => _stop.Cancel();
 
     /// <summary>Creates a run, which has not begun.</summary>

@@ -12,20 +12,20 @@ namespace DistDb.Node.Replication.Integrity;
 /// <param name="self">This node.</param>
 /// <param name="options">The intervals.</param>
 /// <param name="startMs">When this node started.</param>
-/// <param name="start">The same as a time of day.</param>
+/// <param name="start">When this node started, by the wall clock.</param>
 internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions options, long startMs, DateTimeOffset start)
 {
     private const long AskAgainMs = 500;
     private const long BackoffMinMs = 5000;
     private const long BackoffMaxMs = 600_000;
 
-    /// <summary>The pauses between the comparisons of a file that differs from another one, while none has a verdict.</summary>
+    /// <summary>The pauses between repeated comparisons of a database whose replicas differ, until it has a verdict.</summary>
     private const long RepetitionMinMs = 1000;
 
     private const long RepetitionMaxMs = 30_000;
 
     /// <summary>
-    /// Clients can raise a suspicion at will. After each comparison for a suspicion, the next one waits for this multiple of its duration.
+    /// Clients can raise a suspicion at will, so the next examination waits for this multiple of the last examination's duration.
     /// </summary>
     private const int SuspicionPauseFactor = 20;
 
@@ -44,7 +44,7 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     // When the databases with a known difference are examined next, and the pause after that.
     private readonly Dictionary<string, (long AtMs, long PauseMs)> _repetitions = [];
 
-    // When the copy of each bad database is examined, and the pause for the next copy if that one is bad too.
+    // When the copy of each bad database is examined, and the pause before the next examination if this copy is bad too.
     private readonly Dictionary<string, (long AtMs, long PauseMs)> _copies = [];
 
     // When the current examination began.
@@ -85,8 +85,8 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     /// <param name="applied">The last applied entry.</param>
     public VerificationRequest? TakeRequest(long nowMs, LogIndex applied)
     {
-        // A verification cannot confirm this node before its bad databases are examined. If a tenant keeps spoiling its copies, that never
-        // happens, and the other databases must be compared anyway.
+        // A verification cannot confirm this node before its bad databases are examined. If a tenant keeps making its copies diverge, that
+        // never happens, and the other databases must be compared anyway.
         var awaitsExamination = _bad.Count > 0 && (_suspects.Overlaps(_bad) || _examiningSinceMs is not null);
         if (!_isNeeded || nowMs < _askAtMs + (awaitsExamination ? 2 * RepetitionMaxMs : 0))
         {
@@ -147,7 +147,7 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     /// <param name="nowMs">The time.</param>
     public string? TakeUndecided(IReadOnlyList<string> undecided, long nowMs)
     {
-        // A tenant can cause the next difference at once, so the pauses keep growing until one has passed without a difference.
+        // A tenant can cause another difference at once, so the pauses keep growing until a whole pause passes without one.
         foreach (
             var (ended, _) in _repetitions
                 .ExceptBy(undecided, last => last.Key)
@@ -192,7 +192,7 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     /// <param name="needsAll">Whether the other databases must be verified in any case.</param>
     public void Replaced(string database, long nowMs, bool needsAll = false)
     {
-        // A tenant's next write can spoil each copy before it is confirmed, and the examination would then order the next copy at once.
+        // A tenant's next write can make each copy diverge before it is confirmed, and without a pause the node would copy in a loop.
         var pauseMs = _copies.GetValueOrDefault(database).PauseMs;
         _copies[database] = (nowMs + pauseMs, Math.Clamp(2 * pauseMs, RepetitionMinMs, RepetitionMaxMs));
         _bad.Add(database);
@@ -237,7 +237,7 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
 
         if (isOfContent && result.Outcome == VerificationOutcome.Equal)
         {
-            // It is not enough that this node is healthy, because a tenant could spoil the files of two nodes in turn.
+            // It is not enough that this node is healthy, because a tenant could make the files of two nodes diverge in turn.
             _copies.Remove(database);
         }
 
@@ -253,7 +253,7 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
         }
         else if (verdict.Health == ComparisonVerdict.Undecided && result.Outcome == VerificationOutcome.NoMajority)
         {
-            // Nothing can confirm it until its alarm ends, and the other databases must not be verified again and again for that.
+            // Nothing can confirm this database until its alarm ends, and it must not cause endless verifications of the other databases.
             _bad.Remove(database);
         }
         else if (verdict.Health == ComparisonVerdict.Healthy && (result.ChecksIndexes || verdict.Damage is not null))

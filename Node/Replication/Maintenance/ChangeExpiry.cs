@@ -28,8 +28,8 @@ internal sealed partial class ChangeExpiry(
     /// <summary>A change is deleted at most this much later than it expires. Each purge of a database is a write.</summary>
     private readonly TimeSpan _interval = TimeSpan.FromTicks(Math.Min(ageMax.Ticks / 2, TimeSpan.TicksPerHour));
 
-    // Nothing in a database expires before its time here, so idle files need not be opened in each round. That also holds for a new
-    // database with the same name, because its records begin later. Only the running round uses this.
+    // For each database, a time before which nothing expires, so that idle files need not be opened in each round. The time also holds for
+    // a new database with the same name, because its records are newer. Only the running round uses this.
     private Dictionary<string, long> _expiresMs = [];
     private long _resetIndex;
     private long _dueMs = runtime.Time.GetTickMs() + FirstDelayMs;
@@ -71,7 +71,7 @@ internal sealed partial class ChangeExpiry(
         }
     }
 
-    /// <returns>When the first record of a database expires, or one that is written now; null if it cannot be read now.</returns>
+    /// <returns>When a database's oldest record expires, or a new record would; null if the database cannot be read now.</returns>
     private async Task<long?> FindExpiryAsync(string database, long nowMs)
     {
         if (await changes.ReadOldestAsync(database) is not { } oldest)

@@ -163,7 +163,7 @@ internal sealed partial class LogArchiving : IDisposable
         }
     }
 
-    /// <summary>Archives the rest, once nothing more is applied.</summary>
+    /// <summary>Archives the remaining entries. Call it after the node has stopped applying entries.</summary>
     public async Task FinishAsync()
     {
         using (var timeout = new CancellationTokenSource(_storeWaitMax, _time))
@@ -232,7 +232,7 @@ internal sealed partial class LogArchiving : IDisposable
         }
     }
 
-    /// <summary>The archive may grow as long as the databases may. After that, the log keeps the few entries that still come.</summary>
+    /// <summary>Archives new entries while the disk has room for writes. After that, the log keeps the few entries that follow.</summary>
     private void Sweep(bool isLast)
     {
         if (!_hasVanished)

@@ -35,7 +35,7 @@ internal sealed partial class TableStatistics(
 
     private readonly Lock _lock = new();
 
-    // The last update of each database, and the entry that the database had at its beginning.
+    // The last update of each database, and the database's position when that update began.
     private readonly Dictionary<string, (Task Task, long Position, long RowsMin)> _updates = [];
     private long _lastMs = runtime.Time.GetTickMs();
     private Task _round = Task.CompletedTask;
@@ -83,7 +83,7 @@ internal sealed partial class TableStatistics(
         }
     }
 
-    /// <summary>Begins an update, unless the database has not changed since one that has done at least as much.</summary>
+    /// <summary>Begins an update, unless the database is unchanged since an update that was at least as thorough.</summary>
     private Task UpdateAsync(string database, long rowsMin, bool isForced = false)
     {
         var mayWrite =

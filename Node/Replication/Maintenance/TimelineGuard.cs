@@ -20,7 +20,7 @@ internal sealed partial class TimelineGuard(
     ILogger logger
 ) : ITimelineGuard
 {
-    /// <summary>Its callers ask again regularly, and must not be held up while there is no majority.</summary>
+    /// <summary>Short, because callers ask again regularly, and must not be blocked while there is no majority.</summary>
     private static readonly TimeSpan _majorityWaitMax = TimeSpan.FromSeconds(1);
 
     public Timeline? Current => applied.Timeline;

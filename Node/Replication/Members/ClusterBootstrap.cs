@@ -42,7 +42,7 @@ internal sealed class ClusterBootstrap(IReadOnlyCollection<NodeId> others, TimeS
             : met.Count == others.Count || now - _started >= timeout.TotalMilliseconds;
     }
 
-    /// <summary>Returns true once, if this takes longer than it should when all nodes start together.</summary>
+    /// <summary>Returns true once, if forming the cluster takes longer than it should when all nodes start together.</summary>
     public bool TakeWarning()
     {
         if (_hasWarned || time.GetTickMs() - _started < WarningAfterMs)

@@ -64,7 +64,7 @@ internal sealed partial class FormationWatch(
         }
     }
 
-    /// <summary>Whether nothing but an empty directory tells this node that its cluster is new.</summary>
+    /// <summary>Whether an empty data directory is this node's only evidence that its cluster is new.</summary>
     private static bool FoundsAlone(ClusterSettings cluster, ReplicationOptions options) =>
         cluster.Nodes.Count == 1 && !options.StartsFromBackup;
 

@@ -19,7 +19,7 @@ internal sealed class FounderMark(NodeFolder folder)
 
     private string SplitPath => Path.Combine(folder.Path, "split");
 
-    /// <summary>Checks the marks when a node starts. Those of an earlier log do not count.</summary>
+    /// <summary>Checks the marker files at startup. Markers that belong to an earlier log are deleted.</summary>
     /// <exception cref="RaftStorageException">
     /// The node has stopped because of an older cluster, and no operator has decided yet.
     /// </exception>

@@ -46,7 +46,7 @@ internal sealed class MemberChanges(
         using var waiting = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var change = requests.ChangeAsync(new RemoveChange(self), Caller.Node, waiting.Token);
 
-        // The leader sends a removed node no more entries, so the news often comes from the next handshake instead of the log.
+        // The leader sends no more entries to a removed node, so the node often learns of its removal from the next handshake.
         await Task.WhenAny(change, _expelled.Task);
         await runtime.CancelAsync(waiting);
         return WasRemoved ? null : await change;

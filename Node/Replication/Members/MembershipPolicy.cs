@@ -72,7 +72,7 @@ internal static class MembershipPolicy
     }
 
     /// <summary>
-    /// The next dead member to remove, or null. Never the master, and a voter only if <see cref="VotersMin"/> others remain.
+    /// The next dead member to remove, or null. It is never the master, and is a voter only if <see cref="VotersMin"/> voters remain.
     /// </summary>
     public static Member? FindDead(Membership current, MembershipFacts facts) =>
         current.Members.FirstOrDefault(m =>
@@ -179,7 +179,7 @@ internal static class MembershipPolicy
             v == facts.Self || (facts.Followers.TryGetValue(v, out var follower) && follower is { IsActive: true, MayVote: true })
         ) >= Quorum.Size(next.Voters.Count());
 
-    /// <summary>Whether a member is a voter, and no majority of the others has as many databases.</summary>
+    /// <summary>Whether a member is a voter, and no majority of the other voters has as many databases as that member.</summary>
     private static bool IsNeededForItsDatabases(Membership current, Member member, MembershipFacts facts) =>
         member.IsVoter
         && current.Without(member.Id).Voters.ToArray() is var others

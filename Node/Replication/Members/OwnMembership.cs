@@ -59,7 +59,7 @@ internal sealed class OwnMembership(
             )
             : null;
 
-    /// <summary>Whether two voters are committed, and no learner that the other one could have promoted without this node.</summary>
+    /// <summary>Whether the committed membership has two voters, and no learner that the other voter could have promoted alone.</summary>
     private bool IsOneOfTwo =>
         IsMember
         && raft.View is { IsCommitted: true, Membership: var members }

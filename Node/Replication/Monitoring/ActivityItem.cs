@@ -6,11 +6,11 @@ namespace DistDb.Node.Replication.Monitoring;
 /// <summary>A running statement or an open transaction, in the form in which <c>GET /activity</c> lists it.</summary>
 /// <param name="Id">Unique in the cluster; see <see cref="ActivityId"/>.</param>
 /// <param name="Kind"><c>read</c>, <c>write</c> or <c>transaction</c>.</param>
-/// <param name="Sql">Its SQL; of a transaction, the last statement. Shortened, and without parameters.</param>
+/// <param name="Sql">The SQL, shortened and without parameters. For a transaction, its last statement.</param>
 /// <param name="Token">The name of its client's token, or null.</param>
 /// <param name="Client">Its client's address; null for the node itself.</param>
-/// <param name="Node">The node that has received it.</param>
-/// <param name="AgeMs">Milliseconds since then.</param>
+/// <param name="Node">The node that received the request.</param>
+/// <param name="AgeMs">The milliseconds since the request arrived.</param>
 internal sealed record ActivityItem(
     string Id,
     string Kind,
@@ -38,7 +38,7 @@ internal sealed record ActivityItem(
     /// <summary>One of the constants above.</summary>
     public string State { get; init; } = Running;
 
-    /// <summary>What it waits for, as a phrase; null if it runs.</summary>
+    /// <summary>What the item is waiting for, as a phrase; null if it is running.</summary>
     public string? WaitsFor { get; init; }
 
     /// <summary>The id of the transaction or write that it waits for, or null.</summary>
@@ -112,7 +112,7 @@ internal sealed record ActivityItem(
 /// </summary>
 internal static class ActivityId
 {
-    /// <summary>Nodes number their writes from 1 after each start, so the id has a part of their incarnation.</summary>
+    /// <summary>The id of a write. Nodes number writes from 1 after each start, so it includes part of the incarnation.</summary>
     public static string Of(WriteCommand write) =>
         write.Interactive is { } commit
             ? OfTransaction(write.Id.Node, commit.Transaction)

@@ -62,7 +62,7 @@ internal sealed class RunningReads(NodeId self, StatementStatistics statistics, 
     {
         private readonly CancellationTokenSource _stop = CancellationTokenSource.CreateLinkedTokenSource(client);
 
-        /// <summary>Why the sweep has cancelled it, for example a revoked token; null if it has not. Only the sweep sets it.</summary>
+        /// <summary>Why the sweep has cancelled the query, such as a revoked token; otherwise null. Only the sweep sets it.</summary>
         public Failure? Refusal { get; set; }
 
         public long Number => number;
@@ -84,7 +84,7 @@ internal sealed class RunningReads(NodeId self, StatementStatistics statistics, 
         /// <inheritdoc cref="ActivityItem.WaitsFor"/>
         public string? WaitsFor { get; set; }
 
-        /// <summary>Whether it belongs in the statistics; not if it turns out to be a write.</summary>
+        /// <summary>Whether the query counts in the statistics. False if it turns out to be a write.</summary>
         public bool IsCounted { get; set; } = true;
 
         /// <summary>The rows that it has returned so far.</summary>

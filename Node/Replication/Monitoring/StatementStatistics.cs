@@ -30,10 +30,10 @@ internal readonly record struct StatementCall(TimeSpan Time, long Rows, long Sca
 /// </summary>
 internal sealed partial class StatementStatistics(TimeProvider time, ILogger logger)
 {
-    /// <summary>An entry needs at most 9 KB. Above this number, the tenth with the least total time is removed.</summary>
+    /// <summary>The maximum number of entries, of up to 9 KB each. At the limit, the 10 % with the least total time are removed.</summary>
     public const int CountMax = 1000;
 
-    /// <summary>Different statements of a write beyond this number are not part of its text.</summary>
+    /// <summary>The text that represents a write includes at most this many distinct statements.</summary>
     private const int StatementsMax = 10;
 
     private static readonly TimeSpan _slow = TimeSpan.FromSeconds(1);
@@ -41,7 +41,7 @@ internal sealed partial class StatementStatistics(TimeProvider time, ILogger log
 
     private readonly ConcurrentDictionary<(DatabaseId Database, string Sql), Entry> _entries = [];
 
-    /// <summary>The normal forms of recent texts, at a position that depends on the text. Most calls need only this lookup.</summary>
+    /// <summary>A cache of recently normalized statements, indexed by the hash of the SQL. Most calls need only this lookup.</summary>
     private readonly NormalForm?[] _recent = new NormalForm[1024];
     private readonly Lock _addLock = new();
     private long _loggedAt;

@@ -9,7 +9,7 @@ namespace DistDb.Node.Replication.Monitoring;
 /// <param name="Rows">The rows that they have returned or changed.</param>
 /// <param name="ScannedRows">The rows that they have scanned without an index.</param>
 /// <param name="Errors">The calls that failed.</param>
-/// <param name="Conflicts">Those of them that failed with <c>busy</c>.</param>
+/// <param name="Conflicts">The failed calls whose error was <c>busy</c>.</param>
 internal sealed record StatementTotals(
     string Database,
     string Sql,
@@ -33,7 +33,7 @@ internal sealed record StatementTotals(
     /// <summary>The time of the slowest call.</summary>
     public double MaxMs { get; init; }
 
-    /// <summary>The calls in each bucket, to combine the percentiles of nodes; null afterwards.</summary>
+    /// <summary>The number of calls in each bucket, used to merge the percentiles of several nodes; null after merging.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public IReadOnlyList<long>? Histogram { get; init; }
 

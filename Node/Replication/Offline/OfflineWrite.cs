@@ -6,8 +6,8 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication.Offline;
 
 /// <summary>A write in the outbox. Immutable.</summary>
-/// <param name="Id">Its idempotency key, or a random id. Unique among the outbox's writes to its database.</param>
-/// <param name="Command">The write, with its number, time and seed, and the keys that its client was told.</param>
+/// <param name="Id">The write's idempotency key, or a random id. Unique among the outbox's writes to the same database.</param>
+/// <param name="Command">The write, with its number, time and seed, and the generated keys that were returned to its client.</param>
 /// <param name="Results">Its tentative results.</param>
 internal sealed record OfflineWrite(string Id, WriteCommand Command, IReadOnlyList<StatementResult> Results)
 {
@@ -20,10 +20,10 @@ internal sealed record OfflineWrite(string Id, WriteCommand Command, IReadOnlyLi
     /// <summary>The <see cref="DatabaseId"/> of an orphan begins with this.</summary>
     private const string OrphanPrefix = "orphan/";
 
-    /// <summary>Its place in the outbox. Writes are submitted in this order, which is that of their tentative execution.</summary>
+    /// <summary>The write's position in the outbox. Writes are submitted in the order in which they were tentatively executed.</summary>
     public long Position { get; init; }
 
-    /// <summary>The last log entry that its tentative execution has seen.</summary>
+    /// <summary>The last log entry that was visible to the write's tentative execution.</summary>
     public LogIndex Index { get; init; }
 
     /// <summary>Its time limit.</summary>
@@ -35,7 +35,7 @@ internal sealed record OfflineWrite(string Id, WriteCommand Command, IReadOnlyLi
     /// <inheritdoc cref="ReceiptStore.RequestOf"/>
     public long Request { get; } = ReceiptStore.RequestOf(Command);
 
-    /// <summary>Why the cluster has rejected it; null while it waits.</summary>
+    /// <summary>Why the cluster has rejected the write; null while the write is waiting.</summary>
     public OfflineConflict? Conflict { get; init; }
 
     public string Database => Command.Database;
@@ -52,7 +52,7 @@ internal sealed record OfflineWrite(string Id, WriteCommand Command, IReadOnlyLi
     /// <inheritdoc cref="OfflineContext.Number"/>
     public long Number => Command.Offline!.Number;
 
-    /// <summary>When it was accepted, by its node's clock.</summary>
+    /// <summary>When the write was accepted, by this node's clock.</summary>
     public DateTimeOffset Time => DateTimeOffset.FromUnixTimeMilliseconds(Command.Offline!.TimeMs!.Value);
 
     /// <summary>Its approximate size in memory.</summary>
@@ -62,17 +62,17 @@ internal sealed record OfflineWrite(string Id, WriteCommand Command, IReadOnlyLi
         + Results.Sum(WriteSize.Of)
         + Command.Offline!.Tables.Sum(table => TableBytes + table.Name.Length);
 
-    /// <summary>Whether its client was told keys, or other values.</summary>
+    /// <summary>Whether generated keys or other values were returned to the client, which the real execution must reproduce.</summary>
     public bool HasKeys => Command.Statements.Any(statement => statement.ExpectedKeys is not null);
 
     /// <summary>Whether a first attempt with the same <see cref="Request"/> was recent enough for its idempotency key to count.</summary>
     public bool Repeats(Receipt attempt) =>
         Command.Offline!.TimeMs - attempt.TimeMs < (long)DatabaseOptions.RequestRetention.TotalMilliseconds;
 
-    /// <summary>Returns it as an orphan.</summary>
+    /// <summary>Returns a copy of this write that is marked as an orphan.</summary>
     public OfflineWrite ToOrphan(OfflineConflict conflict) => this with { DatabaseId = OrphanPrefix + DatabaseId, Conflict = conflict };
 
-    /// <summary>Returns it with another context.</summary>
+    /// <summary>Returns a copy of this write with a different context.</summary>
     public OfflineWrite With(Func<OfflineContext, OfflineContext> change) =>
         this with
         {
@@ -81,6 +81,6 @@ internal sealed record OfflineWrite(string Id, WriteCommand Command, IReadOnlyLi
 }
 
 /// <summary>The rejection of a write from the outbox.</summary>
-/// <param name="Failure">The error that its client would have received.</param>
-/// <param name="Time">When it was found, by the node's clock.</param>
+/// <param name="Failure">The error that the write's client would have received.</param>
+/// <param name="Time">When the conflict was detected, by this node's clock.</param>
 internal sealed record OfflineConflict(Failure Failure, DateTimeOffset Time);

@@ -32,7 +32,7 @@ internal sealed class OfflineWriter(Outbox outbox, OfflineService host, OfflineO
         )
     );
 
-    // The requests with an idempotency key that are in progress. Also the lock for itself.
+    // The running requests that have an idempotency key. The dictionary is also its own lock.
     private readonly Dictionary<(string Database, string Key), Task> _running = [];
 
     // Never disposed: they have no timers, and writes may use them at any time.
@@ -42,9 +42,9 @@ internal sealed class OfflineWriter(Outbox outbox, OfflineService host, OfflineO
     /// <summary>Whether this node has not known a leader for longer than an election takes.</summary>
     public bool IsCutOff => _cutOff.IsCancellationRequested && !host.HasLeader;
 
-    /// <summary>Executes a client's write of statements. It ends by itself, so a client that disconnects cannot interrupt it.</summary>
+    /// <summary>Executes a client's write. It cannot be cancelled, so a client that disconnects does not interrupt it.</summary>
     /// <param name="write">The write.</param>
-    /// <param name="timeout">The time limit of its replication, and again of its tentative execution.</param>
+    /// <param name="timeout">The time limit for replication. Tentative execution gets the same limit again.</param>
     /// <param name="memory">Memory reservation for the result rows; null for no limit.</param>
     public async Task<WriteResult> WriteAsync(WriteCommand write, TimeSpan timeout, MemoryReservation? memory)
     {
@@ -56,7 +56,7 @@ internal sealed class OfflineWriter(Outbox outbox, OfflineService host, OfflineO
 
         if (NumberedId.TryParse(key, out _))
         {
-            // The session's next write could overtake it. The leader would then refuse it forever, and it would block the outbox.
+            // The session's next write could overtake this one. The leader would then refuse this write forever, blocking the outbox.
             return new WriteResult.NotDone(
                 new(FailureCode.BadRequest, $"An offline write cannot have a numbered id like \"{key}\"; use an id of another form.")
             );
@@ -109,7 +109,7 @@ internal sealed class OfflineWriter(Outbox outbox, OfflineService host, OfflineO
             )
         : new WriteResult.Tentative(known.Id, known.Index, known.Results);
 
-    /// <summary>Returns the request that holds the lock of an idempotency key; null if the caller holds it now.</summary>
+    /// <summary>Tries to lock an idempotency key. Returns null on success, or the task of the request that holds the lock.</summary>
     private Task? TryLockKey((string, string) key, Task own)
     {
         lock (_running)
@@ -145,7 +145,7 @@ internal sealed class OfflineWriter(Outbox outbox, OfflineService host, OfflineO
         {
             if (isFirst && !IsCutOff)
             {
-                // The token is still cancelled if the leader is newer than the last sweep.
+                // The source is still cancelled if a leader has become known since the last sweep. Do not use its token then.
                 var abandoned = _cutOff is { IsCancellationRequested: false } source ? source.Token : default;
                 result = await host.WriteAsync(write, request.Timeout, request.Memory, abandoned);
                 var code = (result as WriteResult.NotDone)?.Failure.Code;
@@ -200,8 +200,8 @@ internal sealed class OfflineWriter(Outbox outbox, OfflineService host, OfflineO
             };
             if (unknown is not null && (kept.HasKeys || kept.DatabaseId != idBeforeAttempt))
             {
-                // The leader may have executed it with values that differ from those that the client would be told, or in an earlier
-                // database of this name.
+                // The leader may already have executed the write, either with other values than the client would now receive, or in an
+                // earlier database of this name.
                 return unknown;
             }
 

@@ -23,7 +23,7 @@ namespace DistDb.Node.Replication.Offline;
 /// </summary>
 internal sealed class Outbox : IDisposable
 {
-    /// <summary>The same size as a log entry. A single write may be larger.</summary>
+    /// <summary>A batch is limited to the size of a log entry. A single write may be larger.</summary>
     private const long BatchBytesMax = 1 << 20;
 
     private static readonly Failure _forgotten = new(
@@ -61,7 +61,7 @@ internal sealed class Outbox : IDisposable
     /// </summary>
     public event Action<string>? Rearranged;
 
-    /// <summary>Raised with the first of some writes that have become orphans. The handler must not call the outbox.</summary>
+    /// <summary>Raised with the first of the writes that have just become orphans. The handler must not call the outbox.</summary>
     public event Action<OfflineWrite>? Orphaned;
 
     /// <summary>The conflict of a write whose database no longer exists.</summary>
@@ -95,8 +95,8 @@ internal sealed class Outbox : IDisposable
         }
     }
 
-    /// <summary>Begins an offline write. It ends with <see cref="TryAdd"/> or <see cref="End"/>.</summary>
-    /// <returns>Its context, and whether it may be sent to the leader at once, because nothing must precede it.</returns>
+    /// <summary>Begins an offline write. The caller must end it with <see cref="TryAdd"/> or <see cref="End"/>.</summary>
+    /// <returns>The write's context, and whether it may be sent to the leader at once, because no write must precede it.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public (OfflineContext Context, bool IsFirst) Begin(string database)
     {
@@ -112,7 +112,7 @@ internal sealed class Outbox : IDisposable
         }
     }
 
-    /// <summary>Adds a write that has begun, unless the outbox is full. It is on disk when this returns.</summary>
+    /// <summary>Adds a write that has begun, unless the outbox is full. The write is on disk when this method returns.</summary>
     /// <param name="write">The write. Its id is new.</param>
     /// <param name="isOutcomeUnknown">Whether it was already sent to a leader, which may have executed it.</param>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
@@ -131,8 +131,8 @@ internal sealed class Outbox : IDisposable
         }
     }
 
-    /// <summary>Ends a write that has begun and was not added.</summary>
-    /// <param name="isApplied">Whether this node has applied it, and with it all earlier entries of its database.</param>
+    /// <summary>Ends a write that has begun but was not added to the outbox.</summary>
+    /// <param name="isApplied">Whether this node has applied the write, and therefore all earlier entries of its database.</param>
     public void End(string database, OfflineContext write, bool isApplied)
     {
         lock (_lock)
@@ -151,8 +151,8 @@ internal sealed class Outbox : IDisposable
         }
     }
 
-    /// <summary>Forgets what was seen of dropped databases. Called regularly; it never waits for the disk.</summary>
-    /// <param name="names">The existing databases. The same instance means that none has changed.</param>
+    /// <summary>Removes the in-memory state of dropped databases. Called regularly; it never waits for the disk.</summary>
+    /// <param name="names">The existing databases. Passing the same instance again means that the set has not changed.</param>
     public void ForgetDropped(IReadOnlySet<string> names)
     {
         if (names != _lastNames && _lock.TryEnter())
@@ -254,7 +254,7 @@ internal sealed class Outbox : IDisposable
             };
     }
 
-    /// <summary>Deletes writes that were certainly not executed: conflicts, and those that wait behind one.</summary>
+    /// <summary>Deletes writes that were certainly not executed: conflicts, and the writes that a conflict blocks.</summary>
     /// <param name="id">One write; null for all such writes of the database.</param>
     /// <param name="withOrphans">Whether to select orphans if no other write matches.</param>
     /// <returns>Why that is not possible, or null.</returns>
@@ -312,7 +312,7 @@ internal sealed class Outbox : IDisposable
     }
 
     /// <summary>
-    /// Begins a round. Send its epoch start, then the result of <see cref="Reconcile"/>, and call <see cref="EndRound"/>.
+    /// Begins a round. The caller sends the epoch start, then the result of <see cref="Reconcile"/>, and calls <see cref="EndRound"/>.
     /// </summary>
     /// <returns>The epoch start; null if no round is due.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
@@ -332,10 +332,10 @@ internal sealed class Outbox : IDisposable
         }
     }
 
-    /// <summary>Removes the writes that an epoch start has found to be executed.</summary>
+    /// <summary>Removes the writes that have already been executed, according to the receipts that an epoch start returned.</summary>
     /// <param name="epochStart">The epoch start.</param>
     /// <param name="receipts">Its result.</param>
-    /// <param name="now">The time of conflicts.</param>
+    /// <param name="now">The time to record for new conflicts.</param>
     /// <returns>The writes to send, in order.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public List<OfflineWrite> Reconcile(WriteCommand epochStart, OutboxReceipts receipts, DateTimeOffset now)
@@ -379,7 +379,7 @@ internal sealed class Outbox : IDisposable
 
     /// <summary>Ends a round.</summary>
     /// <param name="committed">The writes that are committed.</param>
-    /// <param name="rejected">The next write, with its conflict; null if it was not rejected for good.</param>
+    /// <param name="rejected">The write after the committed ones, with its conflict; null unless it was rejected permanently.</param>
     /// <param name="obstacle">Why the round must be repeated, or null.</param>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void EndRound(string database, IReadOnlyList<OfflineWrite> committed, OfflineWrite? rejected, Failure? obstacle)
@@ -388,7 +388,7 @@ internal sealed class Outbox : IDisposable
         {
             var queue = _queues[database];
 
-            // Their database was dropped during the round, but after their commit.
+            // These writes were committed, and then became orphans because their database was dropped during the round.
             var orphans = committed
                 .Where(write => !queue.Writes.ContainsKey(write.Position))
                 .SelectMany(write => _queues.Values.Select(other => other.Writes.GetValueOrDefault(write.Position)));
@@ -455,8 +455,8 @@ internal sealed class Outbox : IDisposable
     }
 
     /// <summary>
-    /// Marks the writes to an earlier database with this name as orphans. Every use of a queue begins with this, so the clients of the next
-    /// database, who may be another tenant, never get these writes as their own.
+    /// Marks the writes to an earlier database with this name as orphans. This runs before every use of a queue, so that the clients of the
+    /// next database, who may belong to another tenant, never see these writes as their own.
     /// </summary>
     private void SetOrphansAside(string database)
     {
@@ -477,7 +477,7 @@ internal sealed class Outbox : IDisposable
         }
     }
 
-    /// <summary>Replaces writes with versions that may belong to other queues, or deletes them if there are none.</summary>
+    /// <summary>Replaces writes with new versions, which may belong to other queues. Without new versions, deletes the writes.</summary>
     private void Move(OfflineWrite[] old, OfflineWrite[] saved)
     {
         if (old.Length > 0)
@@ -535,7 +535,7 @@ internal sealed class Outbox : IDisposable
         Totals = new(Totals.WaitingCount + waiting, Totals.ConflictCount + count - waiting, _size.Bytes);
     }
 
-    /// <summary>After a failed sync, the content of the disk is unknown, so the store is not used again.</summary>
+    /// <summary>Uses the store unless it has failed before, because the content of the disk is unknown after a failed sync.</summary>
     private void Guard(Action use)
     {
         _failure?.Throw();
@@ -562,7 +562,7 @@ internal sealed class Outbox : IDisposable
         return (id, number);
     }
 
-    /// <summary>The matching writes of one queue: the database's own, or else those of an earlier one with its name.</summary>
+    /// <summary>The matching writes of one queue: the database's own, or else the orphans of an earlier database of that name.</summary>
     private OfflineWrite[] Select(string database, string? id, bool withOrphans)
     {
         SetOrphansAside(database);
@@ -608,7 +608,7 @@ internal sealed class Outbox : IDisposable
         /// <summary>The number of writes for each <see cref="OfflineWrite.DatabaseId"/>, without orphans.</summary>
         public Dictionary<string, int> DatabaseIds { get; } = [];
 
-        /// <summary>The numbers of the waiting writes, and of those that have only begun, with what the replica had seen then.</summary>
+        /// <summary>Maps the number of each waiting or newly begun write to what the replica had seen when that write began.</summary>
         public SortedDictionary<long, long> Unsettled { get; } = [];
 
         /// <summary>The number of writes that are not conflicts.</summary>
@@ -632,6 +632,6 @@ internal sealed record OutboxTotals(int WaitingCount, int ConflictCount, long By
 
 /// <summary>The writes to one database in an outbox.</summary>
 /// <param name="Writes">In order; at least one.</param>
-/// <param name="IsBlocked">Whether they wait behind a conflict.</param>
+/// <param name="IsBlocked">Whether the writes are blocked by a conflict.</param>
 /// <param name="Obstacle">Why the last attempt to submit them has failed, or null.</param>
 internal sealed record OutboxQueue(IReadOnlyList<OfflineWrite> Writes, bool IsBlocked, Failure? Obstacle);

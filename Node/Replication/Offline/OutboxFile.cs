@@ -27,7 +27,7 @@ internal sealed class OutboxFile(string path, Action createFolder) : IDisposable
     /// <summary>Enough for years at the highest rate of writes, and for millions of starts.</summary>
     private const long ReservedCount = 1L << 40;
 
-    /// <summary>The program that has deleted the file may still be running, and delete the new one too.</summary>
+    /// <summary>Restoring is retried, because the program that deleted the file may still be running, and delete it again.</summary>
     private const int RestoreAttemptsMax = 50;
 
     private const string Create = """
@@ -57,7 +57,7 @@ internal sealed class OutboxFile(string path, Action createFolder) : IDisposable
             : [];
 
     /// <summary>Reserves more numbers than a process can use.</summary>
-    /// <param name="above">A number that they must exceed, like all earlier ones.</param>
+    /// <param name="above">A lower bound for the new numbers, which also exceed all earlier reservations.</param>
     /// <returns>The id of the outbox, and the first number.</returns>
     public (Guid Id, long First) Reserve(long above) =>
         Use(connection =>
@@ -215,7 +215,7 @@ internal sealed class OutboxFile(string path, Action createFolder) : IDisposable
     {
         ObjectDisposedException.ThrowIf(_isDisposed, this);
 
-        // A new write was counted when it was executed on its tentative copy. All other changes must succeed.
+        // Disk space for a new write was already checked when it ran on its tentative copy. All other changes must succeed.
         using var scope = new DiskScope(DiskUse.Essential) { Waits = true };
         try
         {
@@ -250,7 +250,7 @@ internal sealed class OutboxFile(string path, Action createFolder) : IDisposable
             throw new InvalidDataException($"It has the format {version}, which may be from a newer version of DistDb.");
         }
 
-        // SQLite ignores a failed sync of the directory, in which its write-ahead log may be new.
+        // Sync the directory here, because the write-ahead log may be new, and SQLite ignores a failed directory sync.
         FolderSync.Flush(Path.GetDirectoryName(path)!);
     }
 }

@@ -10,7 +10,7 @@ namespace DistDb.Node.Replication.Offline;
 /// Submits the <see cref="Outbox"/> while this node can reach a majority, one round at a time for each database. Like
 /// <see cref="OfflineWriter"/>, it continues in the caller's context.
 /// </summary>
-/// <param name="requestTimeout">The time limit of an epoch start, and the shortest one of a write.</param>
+/// <param name="requestTimeout">The time limit of an epoch start, and the minimum time limit of a write.</param>
 internal sealed partial class OutboxSubmitter(
     Outbox outbox,
     OfflineService host,
@@ -33,7 +33,7 @@ internal sealed partial class OutboxSubmitter(
 
     private readonly Dictionary<string, Task> _rounds = [];
 
-    // The database whose round has begun last. They take turns in the order of their names.
+    // The database whose round began most recently. Databases take turns in name order.
     private string _last = "";
 
     /// <summary>Begins the rounds that are due. Called every few dozen milliseconds.</summary>
@@ -57,11 +57,11 @@ internal sealed partial class OutboxSubmitter(
         }
     }
 
-    /// <summary>Logs the first of some writes that have become orphans.</summary>
+    /// <summary>Logs the first of the writes that have just become orphans.</summary>
     public void ReportOrphan(OfflineWrite write) => LogConflict(write.Id, write.Database, Outbox.Dropped.Detail.TrimEnd('.'));
 
-    /// <summary>Whether the same write may succeed later, without anybody's help.</summary>
-    /// <param name="isFirst">Whether it had its whole time limit, because no other write of its batch ran before it.</param>
+    /// <summary>Whether the same write may succeed later without an operator's intervention.</summary>
+    /// <param name="isFirst">Whether the write had its whole time limit, because no other write of its batch ran before it.</param>
     private static bool IsTemporary(Failure failure, bool isFirst) =>
         failure.Code
             is FailureCode.NoQuorum
@@ -88,7 +88,7 @@ internal sealed partial class OutboxSubmitter(
         var (committed, failed, failure) = answer is WriteResult.Done { Results: [var receipts] }
             ? await SendAsync(outbox.Reconcile(epochStart, OutboxReceipts.Of(receipts), runtime.Time.GetUtcNow()))
             : ([], null, ((WriteResult.NotDone)answer).Failure);
-        // A later database with this name may already have writes here.
+        // If the id has changed, the queue may already contain writes to a later database with this name, which must not fail.
         if (failed is null && failure?.Code == FailureCode.NoSuchDatabase && databaseId == host.IdOf(database))
         {
             (failed, failure) = (outbox.FindNext(database), Outbox.Dropped);
@@ -96,7 +96,7 @@ internal sealed partial class OutboxSubmitter(
 
         if (failure is { Code: FailureCode.Moved, Address: var address })
         {
-            // The receipts have not moved, so an attempt whose answer was lost can no longer be found.
+            // Receipts do not move with a database, so an attempt whose answer was lost can no longer be detected.
             var detail =
                 $"The database \"{database}\" has moved to {address}. Check whether the write was applied there, and send it there if "
                 + "not. Then discard it here.";
@@ -117,7 +117,7 @@ internal sealed partial class OutboxSubmitter(
         }
     }
 
-    /// <summary>Sends a batch, up to a write whose database is no longer the same.</summary>
+    /// <summary>Sends a batch, stopping at the first write whose database has been replaced.</summary>
     /// <returns>The writes before the first failure, and the failed write with its error.</returns>
     private async Task<(List<OfflineWrite> Committed, OfflineWrite? Failed, Failure? Failure)> SendAsync(List<OfflineWrite> batch)
     {
@@ -133,7 +133,7 @@ internal sealed partial class OutboxSubmitter(
             answers.Add(host.QueueAsync(write.Command, write.Timeout > requestTimeout ? write.Timeout : requestTimeout));
         }
 
-        // The writes after a failed one fail too, or the next epoch start finds them.
+        // The writes after a failed write either fail too, or the next epoch start finds their receipts.
         foreach (var (i, answer) in answers.Index())
         {
             if (await answer is WriteResult.NotDone { Failure: var failure })

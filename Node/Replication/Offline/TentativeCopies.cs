@@ -15,7 +15,7 @@ namespace DistDb.Node.Replication.Offline;
 /// Provides a view of the committed data plus the outbox, with a <see cref="TentativeDatabase"/> for each database that needs one. A copy
 /// is made when it is used, and again if the database or the outbox has changed underneath. The replica itself is only read. Thread safe.
 /// </summary>
-/// <param name="folder">Where the copies are; the node empties it at its start.</param>
+/// <param name="folder">The directory for the copies; the node empties it at startup.</param>
 /// <param name="stopping">Cancelled when the node stops.</param>
 internal sealed class TentativeCopies(
     string folder,
@@ -28,7 +28,7 @@ internal sealed class TentativeCopies(
     CancellationToken stopping
 ) : IDisposable
 {
-    /// <summary>Each needs disk space and file handles. The least recently used are deleted first.</summary>
+    /// <summary>Each copy needs disk space and file handles. The least recently used copies are deleted first.</summary>
     private const int CopiesMax = 32;
 
     /// <summary>A database of this size is copied in a few milliseconds, so an outdated copy of it is never reused.</summary>
@@ -50,7 +50,7 @@ internal sealed class TentativeCopies(
     private readonly Dictionary<string, Slot> _slots = [];
     private bool _isDisposed;
 
-    /// <summary>Makes the next user of a database's copy renew it.</summary>
+    /// <summary>Marks a database's copy as outdated, so that it is recreated before its next use.</summary>
     public void Invalidate(string database)
     {
         lock (_slots)
@@ -59,9 +59,9 @@ internal sealed class TentativeCopies(
         }
     }
 
-    /// <summary>Keeps a database's copy for a read.</summary>
+    /// <summary>Leases a database's copy for a read.</summary>
     /// <param name="minIndex">An entry that this node has applied, and that the copy must include.</param>
-    /// <returns>The lease and the last entry that it includes, or a failure. Neither if the database has no waiting writes.</returns>
+    /// <returns>The lease and the copy's last entry, or a failure. Lease and failure are null if no writes are waiting.</returns>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public async Task<(DatabaseLease? Lease, LogIndex Index, Failure? Failure)> LeaseAsync(
         string database,
@@ -82,7 +82,7 @@ internal sealed class TentativeCopies(
     /// <inheritdoc cref="OfflineService.ExecuteTentativelyAsync"/>
     public async Task<WriteResult> ExecuteAsync(WriteCommand write, Deadline deadline, Func<WriteResult.Tentative, WriteResult> keep)
     {
-        // An outdated copy may lack a table or a parent row that the client already knows of. A current one is used again.
+        // An outdated copy may lack a table or parent row that the client knows of, so retry such errors on a current copy.
         var applied = position.AppliedOf(write.Database);
         var result = await ExecuteAsync(write, LogIndex.Zero, deadline, keep);
         return result is WriteResult.NotDone { Failure.Code: FailureCode.SqlError or FailureCode.Constraint or FailureCode.UnexpectedRows }
@@ -98,7 +98,7 @@ internal sealed class TentativeCopies(
 
     /// <summary>Deletes the copies that are no longer needed. Called every few dozen milliseconds.</summary>
     /// <param name="isCutOff">Whether more offline writes are likely.</param>
-    /// <param name="keeps">Whether the copy of a database may stay. It may not if the original is bad, or the disk is full.</param>
+    /// <param name="keeps">Returns whether a database's copy may stay. It may not if the original is bad, or the disk is full.</param>
     public void Sweep(bool isCutOff, Func<string, bool> keeps)
     {
         var isEmpty = outbox.Totals.WaitingCount == 0;
@@ -158,7 +158,7 @@ internal sealed class TentativeCopies(
         }
         catch (Exception e) when (e is StorageFailedException or DatabaseTamperedException)
         {
-            // The next copy gets the write if it is in the outbox.
+            // If the write is already in the outbox, it is replayed on the next copy.
             var failure = OnFailed(write.Database, e);
             return answer ?? new WriteResult.NotDone(failure);
         }
@@ -194,7 +194,7 @@ internal sealed class TentativeCopies(
                     )
                 );
             default:
-                // A write with this id has left the outbox since the copy was made, which has only its tentative result.
+                // A write with this id has left the outbox since the copy was made, and the copy only has its tentative result.
                 Invalidate(database);
                 return new WriteResult.NotDone(
                     new(FailureCode.OutcomeUnknown, "A write with this id has just left the outbox. Send it again to get its result.")
@@ -254,7 +254,7 @@ internal sealed class TentativeCopies(
 
     private async Task<CopyLock> LockAsync(string database, LogIndex minIndex, CancellationToken cancellationToken)
     {
-        // A copy from after this moment is current enough, however long the wait takes.
+        // Any copy made after this moment is recent enough, however long the wait takes.
         var (applied, changed) = (position.AppliedOf(database), databases.PositionOf(database));
         Slot slot;
         long revision;
@@ -357,25 +357,25 @@ internal sealed class TentativeCopies(
         }
     }
 
-    /// <param name="Index">It includes all entries up to this one.</param>
-    /// <param name="Revision">The slot's revision when it was begun.</param>
-    /// <param name="ReusedUntil">How long it may be outdated, if it is large.</param>
-    /// <param name="ByteCount">Its size. The original's file may be smaller, because its newest pages are in the write-ahead log.</param>
+    /// <param name="Index">The copy includes all entries up to this index.</param>
+    /// <param name="Revision">The slot's revision when copying began.</param>
+    /// <param name="ReusedUntil">Until when a large copy may be reused although it is outdated.</param>
+    /// <param name="ByteCount">The copy's size. The original file may be smaller, because its newest pages are in the WAL.</param>
     private sealed record Copy(TentativeDatabase Database, LogIndex Index, long Revision, Deadline ReusedUntil, long ByteCount);
 
-    /// <summary>The place of one database's copy.</summary>
+    /// <summary>Holds one database's copy, and tracks the requests that use it.</summary>
     private sealed class Slot
     {
         /// <summary>Held by the request that uses the copy. It needs no disposal.</summary>
         public SemaphoreSlim Gate { get; } = new(1);
 
-        /// <summary>Changed only under the lock, or without users.</summary>
+        /// <summary>Changed only while the gate is held, or while the slot has no users.</summary>
         public Copy? Copy { get; set; }
 
         /// <summary>Counts the invalidations.</summary>
         public long Revision { get; set; }
 
-        /// <summary>The requests that hold the lock, or wait for it.</summary>
+        /// <summary>The number of requests that hold the gate, or are waiting for it.</summary>
         public int UserCount { get; set; }
 
         public long UsedAt { get; set; }
@@ -388,7 +388,7 @@ internal sealed class TentativeCopies(
         }
     }
 
-    /// <summary>The exclusive use of a copy, or why there is none.</summary>
+    /// <summary>Exclusive access to a copy, or the reason why no copy is available.</summary>
     private sealed record CopyLock(TentativeDatabase? Copy, LogIndex Index, Action? Leave) : IDisposable
     {
         public CopyLock(Failure failure)

@@ -21,7 +21,7 @@ internal sealed class ChangeReader(
 )
 {
     /// <summary>
-    /// Size of a batch of changes. Enough for most followers to receive everything new at once, and small enough for memory.
+    /// The size of a batch of changes. Enough for most subscribers to receive everything new at once, and small enough for memory.
     /// </summary>
     private const long ChangesBytesAtOnce = 256 << 10;
 
@@ -58,7 +58,7 @@ internal sealed class ChangeReader(
     /// Checks whether a position that this node has not reached is beyond the end of the log. Such a position is from another cluster, or
     /// from before this cluster was restored.
     /// </summary>
-    /// <returns>Null if it is not, or if that is unknown.</returns>
+    /// <returns>Null if the position is not beyond the end, or if that is unknown.</returns>
     public async Task<ChangesResult.Gone?> FindBeyondLogAsync(ChangePosition from, CancellationToken cancellationToken)
     {
         if (from.Index <= position.Acknowledged.Value)

@@ -23,7 +23,7 @@ internal sealed class QueryRows : IDisposable
     /// <param name="lease">The database that is read.</param>
     /// <param name="read">Reads a batch; returns null if the content was found to be bad.</param>
     /// <param name="closed">The error for clients in that case.</param>
-    /// <param name="activity">Ends with these rows; null for a query of the node itself.</param>
+    /// <param name="activity">The query's activity, which ends when these rows are disposed; null for the node's own query.</param>
     internal QueryRows(
         RowCursor rows,
         DatabaseLease lease,

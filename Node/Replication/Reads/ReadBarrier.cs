@@ -40,7 +40,7 @@ internal sealed class ReadBarrier(
     /// <summary>A small database arrives, or is compared, within this time. For a larger one, the client should use another node.</summary>
     private static readonly TimeSpan _copyWaitMax = TimeSpan.FromSeconds(1);
 
-    /// <summary>Returns whether this node's file of a database may be wrong, and waits for a comparison.</summary>
+    /// <summary>Returns whether this node's file of a database may be wrong, and is waiting for a comparison.</summary>
     public Func<string, bool> IsDoubted { get; init; } = _ => false;
 
     /// <summary>Waits until a read has the given consistency. It always sees the writes that this node has acknowledged.</summary>
@@ -92,7 +92,7 @@ internal sealed class ReadBarrier(
                 ? await ReachAsync(database, minIndex, confirm, deadline, cancellationToken)
                 : null;
 
-        // A snapshot may have skipped those entries.
+        // Check again, because a snapshot may have skipped the entries that the read waited for.
         failure ??= await AdmitReadAsync(database, isStrong, deadline, cancellationToken);
 
         // This check comes last, because the entries that the read has waited for may have raised or cleared an alarm.
@@ -110,7 +110,7 @@ internal sealed class ReadBarrier(
     /// Waits for the commits that have passed a database's write lock on to another transaction of this node. They are not acknowledged
     /// yet, but that transaction's client expects to see them on all its connections, as it would in a file (ADR 58).
     /// </summary>
-    /// <returns>Null, or why they have no result in time.</returns>
+    /// <returns>Null, or an error if those commits have no result in time.</returns>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public async ValueTask<Failure?> WaitForGroupAsync(string database, Deadline deadline, CancellationToken cancellationToken)
     {

@@ -21,7 +21,7 @@ internal static class SnapshotInstallation
     /// <summary>Records the installation on disk. From here on it is completed, even after a restart.</summary>
     public static void Begin(NodeFolder folder, ReceivedSnapshot snapshot)
     {
-        // The snapshot's directory is gone before the log is written.
+        // Move the entries out of the snapshot's directory, because that directory is gone before the log is written.
         File.Delete(EntriesPath(folder));
         if (File.Exists(snapshot.EntriesPath))
         {
@@ -44,7 +44,7 @@ internal static class SnapshotInstallation
     /// <exception cref="RaftStorageException">The log cannot be written.</exception>
     public static void ReplaceLog(NodeFolder folder, RaftStorage log, ReceivedSnapshot snapshot)
     {
-        // A log that fits is kept, because it may have entries that other nodes need.
+        // A log that matches the snapshot is kept, because it may contain entries that other nodes need.
         var (index, term) = SnapshotEntries.ReadBase(EntriesPath(folder), snapshot);
         if (!log.Holds(index, term))
         {

@@ -73,7 +73,7 @@ internal sealed class SnapshotReceiver(
     // Monotonic, not the time of day.
     private long NowMs => runtime.Time.GetTickMs();
 
-    /// <summary>Deletes the transfers of an earlier process. An installation that it has begun must be complete.</summary>
+    /// <summary>Deletes the transfers of an earlier process. Any installation that it began must have been completed.</summary>
     public void Clear() => Array.ForEach(Directory.GetDirectories(folder), FileRemoval.DeleteFolder);
 
     /// <summary>
@@ -172,7 +172,7 @@ internal sealed class SnapshotReceiver(
             NoteParts();
             if (NowMs - _transfer?.ReceivedAtMs > SnapshotSender.KeptUnusedMs)
             {
-                // Its sender has closed it. If no other node has the file, it would look like progress forever.
+                // The sender has closed the snapshot. If no other node has the file, this transfer would look like progress forever.
                 End();
             }
 
@@ -324,7 +324,7 @@ internal sealed class SnapshotReceiver(
             offer.EntryBytes == 0 ? null : new CountedFile(Path.Combine(folder, SnapshotEntries.FileName), FileMode.Create, DiskUse.Replay);
         private readonly SnapshotHash _hash = new();
 
-        // Chunks that arrived before earlier ones, and wait for them because of the hash.
+        // Chunks that arrived out of order. They wait for the earlier chunks, because the hash is computed in order.
         private readonly Dictionary<long, SnapshotChunk> _ahead = [];
         private long _writtenCount;
         private long _requestedCount;

@@ -153,7 +153,7 @@ internal sealed class SnapshotSender(
                 or UnauthorizedAccessException
                 or ArgumentOutOfRangeException;
 
-    /// <summary>This node continues; the peer asks again, here or at another node.</summary>
+    /// <summary>Reports a failed snapshot. This node continues, and the peer asks this node or another one again.</summary>
     private void Report(NodeId to, Exception error)
     {
         if (_throttle.IsDue(to.ToString()))

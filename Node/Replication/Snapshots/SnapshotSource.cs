@@ -68,7 +68,7 @@ internal sealed class SnapshotSource(
     {
         var path = error is StorageFailedException { IsDamage: true } failed ? failed.Path : (error as DatabaseTamperedException)?.Path;
 
-        // A database with a wrong checksum stays in place: the peer may have none at all, or a damaged one too.
+        // A database with a wrong checksum stays in place, because the peer may have no file at all, or a damaged one too.
         var isKept = error is StorageFailedException { IsOfChecksum: true };
         if (databases.NameOf(path) is { } damaged && !isKept)
         {

@@ -5,7 +5,7 @@ namespace DistDb.Node.Replication.Status;
 /// <param name="IsResolved">Whether the target has worked since then.</param>
 internal sealed record FailureStatus(DateTimeOffset At, string Reason, bool IsResolved)
 {
-    /// <summary>The reason in an error, for a sentence that names the target. Object stores begin with the target or its bucket.</summary>
+    /// <summary>Extracts the reason from an error message. Object stores prefix their errors with the target or its bucket.</summary>
     public static string ReasonOf(string target, string error)
     {
         var text = error.TrimEnd('.');

@@ -70,7 +70,7 @@ internal sealed class NodeMonitor(
             IsCopying = replica.Receiver.Progress is not null,
         };
 
-        // After it has lost its log, a node does not know its peers, which would keep showing its last report from before.
+        // A node that has lost its log does not know its peers. Without a new report, they would keep showing its old status.
         var peers = replica.Directory.Peers;
         foreach (var peer in replica.Availability.IsMember ? peers : peers.Union(transport.NonMembers))
         {

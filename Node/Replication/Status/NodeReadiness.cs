@@ -45,8 +45,8 @@ internal sealed class NodeReadiness(
     public bool IsCatchingUp => holdings.AwaitsCopies && !HasBestFiles;
 
     /// <summary>
-    /// Whether clients should use another node because of this one's files. One bad database does not count while another one works,
-    /// because a load balancer would take the node away from all tenants. A mark never counts, because a tenant can cause it on most nodes.
+    /// Whether clients should use another node because of this node's files. One bad database does not count while another works, because a
+    /// load balancer would take the node away from all tenants. A mark never counts, because a tenant can cause it on most nodes.
     /// </summary>
     private bool IsSuspect =>
         IsCatchingUp || !health.CanServe(DatabaseName.Cluster) || (health.Trouble > 0 && !databases.Names.Any(IsUsable));

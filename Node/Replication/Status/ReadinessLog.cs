@@ -34,7 +34,7 @@ internal sealed partial class ReadinessLog(
     private long? _unreadySinceMs;
     private IReadOnlyDictionary<string, string> _reportedFaults = new Dictionary<string, string>();
 
-    // What the log has said last; null if the node has been neither ready nor unready for long.
+    // The readiness that was last logged; null if nothing has been logged yet.
     private bool? _saidReady;
 
     /// <summary>Called every few dozen milliseconds.</summary>

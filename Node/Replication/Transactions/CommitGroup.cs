@@ -8,7 +8,7 @@ namespace DistDb.Node.Replication.Transactions;
 /// <summary>
 /// The group membership of a transaction that received the write lock from an earlier transaction on its node, instead of from the leader.
 /// </summary>
-/// <param name="Group">The group that it has joined.</param>
+/// <param name="Group">The group that the transaction has joined.</param>
 /// <param name="Predecessor">The last transaction of the group that has written. Its rows are not committed yet.</param>
 /// <param name="Settled">
 /// The log entry that contains the predecessor, and therefore all earlier members; null if it was not committed, or if the outcome is
@@ -29,7 +29,7 @@ internal sealed class CommitGroup(CommitGroups owner, NodeLocks locks, WriteLock
     /// <summary>The leader executes a group without a pause, and a failure in it can fail all later members.</summary>
     private const int CountMax = 64;
 
-    /// <summary>The lock is not passed on after statements of this size. Sharing a round trip gains little then.</summary>
+    /// <summary>Once the group's statements exceed this size, the lock is not passed on: sharing a round trip gains little.</summary>
     private const long BytesMax = 1 << 20;
 
     private readonly Lock _lock = new();
@@ -46,7 +46,7 @@ internal sealed class CommitGroup(CommitGroups owner, NodeLocks locks, WriteLock
     private TransactionJournal _last = null!;
     private Task<LogIndex?>? _settled;
 
-    // The open member, and whether the commits have their results.
+    // The member that is still running, and whether the results of the group's commits are known.
     private Guid? _open;
     private bool _isFinished;
 
@@ -77,7 +77,7 @@ internal sealed class CommitGroup(CommitGroups owner, NodeLocks locks, WriteLock
     {
         lock (_lock)
         {
-            // The writer checks a key against committed data, so it would not notice one that is repeated within the group.
+            // The writer checks an idempotency key against committed data, so it would not notice a duplicate within the group.
             var isKeyUsed = commit.Command.IdempotencyKey is { } key && _commits.Exists(other => other.Command.IdempotencyKey == key);
             if (IsClosed || member.MustCommitAlone || isKeyUsed)
             {
@@ -125,7 +125,7 @@ internal sealed class CommitGroup(CommitGroups owner, NodeLocks locks, WriteLock
     /// <summary>
     /// Waits until the group is closed, and then sends all its commits. The other members depend on this call, so it cannot be cancelled.
     /// </summary>
-    /// <returns>The result of the first one.</returns>
+    /// <returns>The result of the first commit.</returns>
     public async Task<WriteResult> CommitAsync(WriteService writes)
     {
         var isReturned = false;

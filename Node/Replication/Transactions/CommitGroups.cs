@@ -19,8 +19,8 @@ internal sealed class CommitGroups(
 )
 {
     /// <summary>
-    /// How long a database forms no groups after a commit in one has failed. The cause may last, as with a full disk, and each further
-    /// group would give most of its members an error that does not mention the cause.
+    /// How long group commit is disabled for a database after a commit in a group has failed. The cause may persist, as with a full disk,
+    /// and each further group would give most of its members an error that does not mention the cause.
     /// </summary>
     private static readonly TimeSpan _pause = TimeSpan.FromSeconds(10);
 
@@ -35,9 +35,9 @@ internal sealed class CommitGroups(
     /// <inheritdoc cref="TransactionLimits.GroupCommit"/>
     public TimeSpan PassingTime => limits.GroupCommit;
 
-    /// <summary>Begins a group at the commit of a transaction, if another one waits for its lock.</summary>
+    /// <summary>Begins a group when a transaction commits, if another transaction is waiting for the write lock.</summary>
     /// <param name="held">The lock that the leader has granted to the transaction.</param>
-    /// <param name="journal">Its journal, which has writes.</param>
+    /// <param name="journal">The transaction's journal, which contains writes.</param>
     /// <param name="commit">The commit.</param>
     /// <returns>The group, whose <see cref="CommitGroup.CommitAsync"/> the caller must call; or null.</returns>
     public CommitGroup? TryBegin(WriteLock held, TransactionJournal journal, GroupedCommit commit)
@@ -53,14 +53,14 @@ internal sealed class CommitGroups(
     /// </summary>
     public bool MayPrecede(TimeSpan limit) => limit >= timeouts.Default;
 
-    /// <summary>A group passes its lock on. From now on, reads wait for its commits.</summary>
+    /// <summary>Called when a group passes its lock on. From then on, reads wait for the group's commits.</summary>
     public void OnPassedOn(CommitGroup group)
     {
         instruments.LockPassedOn();
         ImmutableInterlocked.Update(ref _unsettled, all => all.Contains(group) ? all : all.Add(group));
     }
 
-    /// <summary>The commits of a group have a result.</summary>
+    /// <summary>Called when the results of a group's commits are known, so that reads no longer wait for the group.</summary>
     public void Remove(CommitGroup group) => ImmutableInterlocked.Update(ref _unsettled, all => all.Remove(group));
 
     /// <summary>Makes a database's groups send their commits at once.</summary>

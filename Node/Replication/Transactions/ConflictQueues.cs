@@ -26,7 +26,7 @@ internal sealed class ConflictQueues(TimeProvider time)
     private readonly Dictionary<int, (Deadline End, TimeSpan Period)> _contended = [];
     private readonly Dictionary<int, List<LaneTransaction>> _queues = [];
 
-    /// <summary>The result of a statement has changed.</summary>
+    /// <summary>Marks a statement as contended, because its result changed when it was executed again.</summary>
     public void NoteConflict(string database, string sql)
     {
         if (_contended.Count == ContendedMax)
@@ -44,7 +44,7 @@ internal sealed class ConflictQueues(TimeProvider time)
         }
     }
 
-    /// <summary>A transaction's statement has arrived. If it is contended, the transaction joins its queue.</summary>
+    /// <summary>Adds a transaction to the queue for its next statement, if that statement is contended.</summary>
     public void Join(LaneTransaction transaction, Statement statement, Deadline deadline)
     {
         transaction.QueuedUntil = null;
@@ -76,7 +76,7 @@ internal sealed class ConflictQueues(TimeProvider time)
         transaction is { Queue: { } key, QueuedUntil.HasPassed: false }
         && _queues[key].TakeWhile(earlier => earlier != transaction).Any(earlier => earlier.PausesAt is not { HasPassed: true });
 
-    /// <summary>A transaction has ended. Returns whether others remain in its queue.</summary>
+    /// <summary>Removes an ended transaction from its queue. Returns whether other transactions remain in the queue.</summary>
     public bool Leave(LaneTransaction transaction)
     {
         if (transaction.Queue is not { } key)

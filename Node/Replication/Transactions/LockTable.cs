@@ -14,9 +14,9 @@ namespace DistDb.Node.Replication.Transactions;
 /// A write lock as the leader tracks it. The request is waiting until it has a <see cref="Grant"/>. The <see cref="LockTable"/> guards this
 /// object.
 /// </summary>
-/// <param name="origin">The node that has asked for it.</param>
+/// <param name="origin">The node that requested the lock.</param>
 /// <param name="request">That node's first request.</param>
-/// <param name="deadline">The end of the wait.</param>
+/// <param name="deadline">When the request stops waiting for the lock.</param>
 internal sealed class TableLock(NodeId origin, LockRequest request, Deadline deadline)
 {
     public Guid Id => request.Lock;
@@ -34,16 +34,16 @@ internal sealed class TableLock(NodeId origin, LockRequest request, Deadline dea
     /// </summary>
     public bool IsResumed { get; set; }
 
-    /// <summary>The id of its transaction in the list of activities. A group passes its lock from one transaction to the next.</summary>
+    /// <summary>The holder's id in the list of activities. It changes when a group passes the lock to the next transaction.</summary>
     public string ActivityId { get; set; } = Monitoring.ActivityId.OfTransaction(origin.Value, request.Holder);
 
-    /// <summary>Null while it waits.</summary>
+    /// <summary>The grant; null while the request is waiting.</summary>
     public LockGrant? Grant { get; set; }
 
     /// <summary>The timestamp of the grant, or of the last time that the leader asked the holder whether it still needs the lock.</summary>
     public long RepliedAt { get; set; }
 
-    /// <summary>The timestamp of the first question that its node has not answered, or null.</summary>
+    /// <summary>The timestamp of the oldest poll that the holder's node has not answered, or null.</summary>
     public long? AskedAt { get; set; }
 }
 
@@ -73,18 +73,18 @@ internal sealed class LockTable(
     private static readonly TimeSpan _idlePause = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// A process that dies closes its connections. Its lock is kept this long, so that its clients can take it to another node. Each
-    /// further member of a group gets the same time after the previous member.
+    /// How long the lock of a disconnected node is kept, so that the clients of a crashed process can resume their transactions on another
+    /// node. Each further member of a group gets the same time after the previous member.
     /// </summary>
     private static readonly TimeSpan _resumptionMax = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>For this long, a new leader accepts the claims to an earlier leader's locks, and waits for a member to commit.</summary>
+    /// <summary>How long a new leader accepts claims to an earlier leader's locks, and waits for a resumed member to commit.</summary>
     private static readonly TimeSpan _claimMax = TimeSpan.FromSeconds(2);
 
     private readonly Lock _lock = new();
     private readonly Dictionary<Guid, TableLock> _all = [];
 
-    // The databases that only claims may lock.
+    // The databases whose write lock is reserved for resumed transactions that claim it.
     private readonly Dictionary<string, Reservation> _reservations = [];
 
     // The actions that the current event runs after it has released the lock, because they wake other threads.
@@ -92,7 +92,7 @@ internal sealed class LockTable(
     private Term? _term;
     private long _ledSince;
 
-    /// <summary>Accepts the requests of a term from now on, and forgets those of another.</summary>
+    /// <summary>Accepts lock requests for the given term from now on. If the term has changed, forgets all locks.</summary>
     /// <param name="term">The term; null if this node is not the leader.</param>
     public void Lead(Term? term) =>
         Change(() =>
@@ -131,7 +131,7 @@ internal sealed class LockTable(
             }
         });
 
-    /// <summary>Grants a database's write lock, if a request is next. Needs its lane, so that all earlier writes are committed.</summary>
+    /// <summary>Grants the write lock if a lock request is next. The caller must hold the lane, so earlier writes are committed.</summary>
     public void Grant(string database) =>
         Change(() =>
         {
@@ -164,7 +164,7 @@ internal sealed class LockTable(
             Reply(next.Origin, new(_term!.Value, next.Id, next.Grant));
         });
 
-    /// <summary>The commit of a lock's holder is part of a proposed entry, so the next writer may follow.</summary>
+    /// <summary>Releases a lock whose holder's commit is part of a proposed entry, so that the next writer may proceed.</summary>
     public void Release(Guid id) =>
         Change(() =>
         {
@@ -179,7 +179,7 @@ internal sealed class LockTable(
         // A move also drops its database. Its clients need the new address, or they would fail instead of following it.
         Change(() => EndAll(one => one.Database == database, authority.CheckMove(database) ?? TransactionRunner.Replaced(database)));
 
-    /// <summary>The transactions that wait.</summary>
+    /// <summary>Lists the transactions that are waiting for a write lock.</summary>
     public List<ActivityItem> List()
     {
         lock (_lock)
@@ -279,8 +279,8 @@ internal sealed class LockTable(
     }
 
     /// <summary>
-    /// Makes the claims to a lock wait in line, because its node has released the lock. Otherwise a client could evade its time limit, or
-    /// an operator's cancellation, with a claim that it made in advance.
+    /// Turns the claims to a lock into ordinary queued requests, because the holder's node has released the lock. Otherwise a client could
+    /// evade its time limit, or an operator's cancellation, with a claim that it made in advance.
     /// </summary>
     private void VoidClaimsTo(TableLock released)
     {
@@ -323,13 +323,14 @@ internal sealed class LockTable(
     }
 
     /// <summary>
-    /// A node that responds keeps its lock. Otherwise a member that has left a group could use its ticket to end the other members.
+    /// Whether a claim may take the lock from its holder. A node that still responds keeps its lock, because a member that has left a group
+    /// could otherwise use its ticket to abort the other members.
     /// </summary>
     private bool MayReplace(TableLock claim, TableLock holder) =>
         claim.Target.Claim!.Lock == holder.Id
         && (!isConnected(holder.Origin) || (holder.AskedAt is { } askedAt && time.GetElapsedTime(askedAt) >= _resumptionMax));
 
-    /// <summary>Whether the database has exactly the content that a claim has seen. True for any other request.</summary>
+    /// <summary>Whether the database has exactly the content that the claiming transaction saw. True if there is no claim.</summary>
     private bool IsAtItsPlace(TableLock wanted) =>
         wanted.Target.Claim switch
         {
@@ -363,7 +364,7 @@ internal sealed class LockTable(
 
     private void EndAll(Func<TableLock, bool> which, Failure? reason) => _all.Values.Where(which).ToList().ForEach(one => End(one, reason));
 
-    /// <param name="reason">The error for its client; null if its node needs no reply.</param>
+    /// <param name="reason">The error for the holder's client; null if the holder's node needs no reply.</param>
     private void End(TableLock ended, Failure? reason)
     {
         _all.Remove(ended.Id);
@@ -402,7 +403,7 @@ internal sealed class LockTable(
 
     private void Reply(NodeId to, LockReply reply) => (_afterwards ??= []).Add(() => send(to, reply));
 
-    /// <summary>The scheduler sees the queue, but not the claims that wait outside of it.</summary>
+    /// <summary>Notifies the scheduler, which sees the write queue but not the claims that wait outside it.</summary>
     private void Signal(string database)
     {
         var hasWork = _reservations.ContainsKey(database);

@@ -6,8 +6,8 @@ using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Transactions;
 
-/// <summary>How the wait for a write lock has ended. If both members are null, the leader has granted the lock.</summary>
-/// <param name="Failure">Why there is no lock, or null.</param>
+/// <summary>The outcome of waiting for a write lock. If both members are null, the leader has granted the lock.</summary>
+/// <param name="Failure">Why the lock was not granted, or null.</param>
 /// <param name="Membership">The group that has passed its own lock on instead, or null.</param>
 internal readonly record struct LockAnswer(Failure? Failure = null, GroupMembership? Membership = null);
 
@@ -15,7 +15,7 @@ internal readonly record struct LockAnswer(Failure? Failure = null, GroupMembers
 /// A write lock that this node holds or is waiting for. It belongs to the node, because a group passes it from one transaction to the next.
 /// Only <see cref="NodeLocks"/> changes it.
 /// </summary>
-/// <param name="deadline">The end of the wait for it.</param>
+/// <param name="deadline">When the request stops waiting for the lock.</param>
 internal sealed class WriteLock(Guid id, LockTarget target, Deadline deadline, TaskCompletionSource<LockAnswer> answer)
 {
     public Guid Id => id;
@@ -29,31 +29,31 @@ internal sealed class WriteLock(Guid id, LockTarget target, Deadline deadline, T
     /// <summary>The transaction that holds the lock or is waiting for it.</summary>
     public required Guid Holder { get; set; }
 
-    /// <summary>Orders the requests that may get their lock from a group instead; null for any other.</summary>
+    /// <summary>The request's position among those that may receive the lock from a group; null if this request may not.</summary>
     public long? GroupRank { get; set; }
 
-    /// <summary>The first grant; null while it waits.</summary>
+    /// <summary>The first grant; null while the request is waiting.</summary>
     public LockGrant? Grant { get; set; }
 
     /// <summary>The timestamp of that grant.</summary>
     public long GrantedAt { get; set; }
 
-    /// <summary>The term of the last leader that has granted it.</summary>
+    /// <summary>The term of the last leader that granted the lock.</summary>
     public Term GrantedIn { get; set; }
 
-    /// <summary>The timestamp of its last request.</summary>
+    /// <summary>The timestamp of the last request that was sent for this lock.</summary>
     public long SentAt { get; set; }
 
     /// <summary>The timestamp of the leader's last reply.</summary>
     public long HeardAt { get; set; }
 
-    /// <summary>Whether it was requested from a later leader too, which may have granted it again after its commit.</summary>
+    /// <summary>Whether the lock was also requested from a later leader, which may have granted it again after the commit.</summary>
     public bool IsResumed { get; set; }
 
-    /// <summary>Whether the leader has taken it away.</summary>
+    /// <summary>Whether the leader has revoked the lock.</summary>
     public bool IsLost { get; set; }
 
-    /// <summary>Whether other clients were waiting for it when the leader last polled this node.</summary>
+    /// <summary>Whether other clients were waiting for the lock when the leader last polled this node.</summary>
     public bool IsAwaited { get; set; }
 }
 
@@ -104,7 +104,7 @@ internal sealed class NodeLocks(
         }
     }
 
-    /// <summary>The error for a transaction that needs a majority.</summary>
+    /// <summary>The error for a transaction that cannot begin because there is no quorum or the node is stopping.</summary>
     public Failure NoLeader() =>
         state.IsStopping
             ? NodeAvailability.Stopping
@@ -114,8 +114,8 @@ internal sealed class NodeLocks(
                     + "the consistency \"local\" work."
             );
 
-    /// <summary>Asks for a lock. The caller must <see cref="Release"/> it, whatever its answer is.</summary>
-    /// <param name="holder">The transaction that wants it.</param>
+    /// <summary>Requests a write lock. The caller must <see cref="Release"/> it, even if the request fails.</summary>
+    /// <param name="holder">The transaction that needs the lock.</param>
     /// <param name="mayJoinGroup">Whether a group may pass its own lock on instead.</param>
     public WriteLock Request(Guid holder, LockTarget target, Deadline deadline, bool mayJoinGroup)
     {
@@ -134,13 +134,13 @@ internal sealed class NodeLocks(
         return wanted;
     }
 
-    /// <summary>Gives a lock up, or ends the wait for it. Does nothing the second time.</summary>
+    /// <summary>Releases a lock, or cancels the request for it. Further calls do nothing.</summary>
     /// <param name="isCommitted">Whether the lock was returned with its commit, so that the leader needs no separate message.</param>
     public void Release(WriteLock ended, bool isCommitted = false) => End(ended, TransactionRunner.Interrupted, isCommitted);
 
-    /// <summary>Withdraws the oldest request for a database that may join a group. The caller must answer it.</summary>
+    /// <summary>Removes the database's oldest lock request that may join a group. The caller must answer that request.</summary>
     /// <param name="held">The group's lock, which now belongs to the transaction of that request.</param>
-    /// <returns>Null if there is none, or if the group has lost its lock.</returns>
+    /// <returns>The request; null if there is none, or if the group has lost its lock.</returns>
     public WriteLock? PassOn(WriteLock held)
     {
         lock (_lock)
@@ -159,7 +159,7 @@ internal sealed class NodeLocks(
         }
     }
 
-    /// <summary>Tells the leader that a request which has got its lock from a group no longer waits.</summary>
+    /// <summary>Tells the leader that a request is no longer waiting, because it has received the lock from a group.</summary>
     public void Withdraw(WriteLock passed) => Send(() => Message(passed, LockAction.Release));
 
     /// <summary>
@@ -235,7 +235,7 @@ internal sealed class NodeLocks(
             return leadership.IsLeader ? requests : [.. requests, new(leadership.Term, Guid.Empty, LockAction.Announce) { Count = count }];
         });
 
-    /// <summary>Repeats the requests without a reply, and ends those past their deadline. Called every few dozen milliseconds.</summary>
+    /// <summary>Resends unanswered requests, and fails those past their deadline. Called every few dozen milliseconds.</summary>
     public void Sweep()
     {
         EndWaiting(one => one.Deadline.Plus(_leader is null ? TimeSpan.Zero : _grace).HasPassed);
@@ -267,10 +267,10 @@ internal sealed class NodeLocks(
         }
     }
 
-    /// <summary>Whether the current leader has not replied to a request for a lock. The caller holds the lock.</summary>
+    /// <summary>Whether the current leader has yet to reply to a lock request. The caller must hold this object's mutex.</summary>
     private bool IsUnanswered(WriteLock one) => one.GrantedIn != _leader?.Term;
 
-    /// <summary>The caller holds the lock.</summary>
+    /// <summary>Builds the requests that acquire or resume the given write locks. The caller must hold this object's mutex.</summary>
     private List<LockRequest> RequestsFor(IEnumerable<WriteLock> locks)
     {
         List<LockRequest> requests = [];
@@ -291,13 +291,13 @@ internal sealed class NodeLocks(
         return requests;
     }
 
-    /// <summary>The caller holds the lock.</summary>
+    /// <summary>Builds a message about a write lock, if a leader is known. The caller must hold this object's mutex.</summary>
     private List<LockRequest> Message(WriteLock about, LockAction action) =>
         _leader is var (_, term) ? [new(term, about.Id, action) { Holder = about.Holder }] : [];
 
     /// <summary>
-    /// Runs an event under the lock, and sends its messages afterwards. Without a known leader nothing is sent: a leader that this node no
-    /// longer hears may still hear it, and would let it keep a lock that it cannot use.
+    /// Runs an event under the mutex, and sends its messages afterwards. Nothing is sent while no leader is known: a leader that this node
+    /// no longer hears may still receive its messages, and would let the node keep a write lock that it cannot use.
     /// </summary>
     private void Send(Func<List<LockRequest>> change)
     {

@@ -9,7 +9,7 @@ namespace DistDb.Node.Replication.Transactions;
 /// that has waited for the write lock could overtake its holder, whose node is only a little slower. Thread safe.
 /// </summary>
 /// <param name="findPeers">
-/// Returns the peers that would report. Waiting for a peer that was already silent before the election would only add a delay.
+/// Returns the peers that should report their locks. Waiting for a peer that was silent before the election would only add a delay.
 /// </param>
 /// <param name="time">The clock.</param>
 internal sealed class ResumptionWait(Func<IEnumerable<NodeId>> findPeers, TimeProvider time)
@@ -38,7 +38,7 @@ internal sealed class ResumptionWait(Func<IEnumerable<NodeId>> findPeers, TimePr
         }
     }
 
-    /// <summary>Begins the wait if this node has become the leader. The caller must then have the scheduler look at its lanes.</summary>
+    /// <summary>Begins the wait if this node has become the leader. The caller must then make the scheduler check its lanes.</summary>
     public void LeadershipChanged(Leadership leadership)
     {
         HashSet<NodeId> peers = leadership.IsLeader ? [.. findPeers()] : [];
@@ -46,7 +46,7 @@ internal sealed class ResumptionWait(Func<IEnumerable<NodeId>> findPeers, TimePr
         {
             if (!leadership.Leads(_term))
             {
-                // The previous leader has failed, unless it has handed over. A frozen one still looks connected.
+                // The previous leader has failed, unless it transferred leadership. Skip it, because a frozen node looks connected.
                 peers.RemoveWhere(peer => peer == _lastLeader && !leadership.LeadsByTransfer);
                 _awaited = peers.ToDictionary(peer => peer, _ => new Progress());
                 (_term, _end) = (leadership.IsLeader ? leadership.Term : default, time.DeadlineAfter(_waitMax));
@@ -94,7 +94,7 @@ internal sealed class ResumptionWait(Func<IEnumerable<NodeId>> findPeers, TimePr
             return;
         }
 
-        // A leader that has handed over usually stops right afterwards.
+        // A leader that has transferred leadership usually stops right afterwards.
         HashSet<NodeId> reachable = [.. findPeers()];
         lock (_lock)
         {
@@ -113,7 +113,7 @@ internal sealed class ResumptionWait(Func<IEnumerable<NodeId>> findPeers, TimePr
     /// <summary>What a node has sent in the current term.</summary>
     private sealed class Progress
     {
-        /// <summary>The number of locks that it resumes; null until it has said so.</summary>
+        /// <summary>The number of locks that the node resumes; null until its announcement has arrived.</summary>
         public int? AnnouncedCount { get; set; }
 
         /// <summary>The ids of the locks whose requests have arrived. A request may be repeated.</summary>

@@ -18,10 +18,10 @@ namespace DistDb.Node.Replication.Transactions;
 /// <summary>The stage of a <see cref="Transaction"/>. The last three stages are final.</summary>
 internal abstract record TransactionStage
 {
-    /// <summary>It accepts statements.</summary>
+    /// <summary>The transaction accepts statements.</summary>
     public sealed record Open : TransactionStage;
 
-    /// <summary>Its commit may succeed, so only the result of that commit changes the stage.</summary>
+    /// <summary>The commit is in progress and may succeed, so only its result can change the stage.</summary>
     public sealed record Committing : TransactionStage;
 
     /// <param name="Index">
@@ -78,7 +78,7 @@ internal sealed class Transaction(
     private volatile TransactionStage _stage = new Open();
     private volatile Resources _held = new();
 
-    // Counts the savepoints and the journal, which are dropped at the end: an ended transaction is kept for minutes.
+    // Accounts for the savepoints and the journal. Both are freed when the transaction ends, because this object is kept for minutes.
     private readonly MemoryReservation _memory = owner.Limits.Memory.Open(options.Token?.Share);
     private long _journalBytes;
 
@@ -95,14 +95,14 @@ internal sealed class Transaction(
     // left that group.
     private Task<LogIndex?>? _predecessorSettled;
 
-    // Whether all its statements only use rows and savepoints. Changes of the schema are often slow, and stay out of groups.
+    // Whether all statements so far only use rows and savepoints. Schema changes are often slow, so they are kept out of groups.
     private bool _isAboutRows = true;
 
-    // The database that it belongs to; null until this node has it.
+    // The transaction's database; null until that database exists on this node.
     private DatabaseId? _database;
     private long? _begunAtMs = options.Resumes?.BegunAtMs;
 
-    // What operators see.
+    // The state that operators see in the list of activities.
     private readonly long _begunAt = owner.Time.GetTimestamp();
     private volatile Progress _progress = new(
         "BEGIN",
@@ -111,7 +111,7 @@ internal sealed class Transaction(
         TimeSpan.FromMilliseconds(options.Resumes is { } ticket ? Math.Max(0, clock.Read(0) - ticket.BegunAtMs) : 0)
     );
 
-    /// <summary>Where its next statement runs.</summary>
+    /// <summary>Where the transaction's next statement runs.</summary>
     private enum Place
     {
         /// <summary>On a snapshot, unless it is a write.</summary>
@@ -123,7 +123,7 @@ internal sealed class Transaction(
         Lane,
     }
 
-    /// <summary>Identifies it in the cluster.</summary>
+    /// <summary>Identifies the transaction in the cluster.</summary>
     public Guid Id => id;
 
     /// <summary>The transaction's options.</summary>
@@ -162,13 +162,13 @@ internal sealed class Transaction(
     /// <summary>Whether its client has sent nothing for <see cref="TransactionLimits.Idle"/>.</summary>
     internal bool IsIdle => _progress is { IsRunning: false, Since: var since } && owner.Time.GetElapsedTime(since) > owner.Limits.Idle;
 
-    /// <summary>Whether it has a snapshot on this node.</summary>
+    /// <summary>Whether the transaction holds a read snapshot on this node.</summary>
     internal bool IsReading => _held.Snapshot is not null;
 
-    /// <summary>Whether other clients wait for it.</summary>
+    /// <summary>Whether other clients are waiting for the transaction.</summary>
     internal bool IsAwaited => _held.Lock is { IsAwaited: true } || runner.IsAwaited(_work);
 
-    /// <summary>The memory that it keeps on this node, in bytes.</summary>
+    /// <summary>The memory that is reserved for the transaction on this node, in bytes.</summary>
     internal long MemoryBytes => _memory.Bytes;
 
     /// <summary>
@@ -207,7 +207,7 @@ internal sealed class Transaction(
 
         if (options.BeginsInLane)
         {
-            // Otherwise the database is chosen when this node has caught up. The leader may know a newer one.
+            // If a statement follows, bind only after this node has caught up: the leader may know a newer database of that name.
             if (!isStatementNext)
             {
                 Bind();
@@ -233,7 +233,7 @@ internal sealed class Transaction(
             return Lose(moved);
         }
 
-        // Only after the wait, because the database may have been created a moment ago.
+        // Check this only after the wait, because the database may have been created a moment ago.
         if (!databases.Names.Contains(options.Database))
         {
             return Lose(DatabaseSet.NoSuchDatabase(options.Database));
@@ -284,7 +284,7 @@ internal sealed class Transaction(
     /// <summary>Restarts the idle timeout. Must not be called during a statement.</summary>
     public void KeepAlive() => Enter(isRunning: false, _progress.Sql);
 
-    /// <summary>The ticket with which another node can resume it after its last statement; null if that is not possible.</summary>
+    /// <summary>Creates a ticket with which another node can resume the transaction from here; null if that is not possible.</summary>
     public TransactionTicket? CreateTicket()
     {
         if (Digest is null || _work.AsOf is not { } asOf || _stage is not Open)
@@ -299,15 +299,15 @@ internal sealed class Transaction(
         return new(Journal.Context, _begunAtMs.Value, asOf, Journal.Position, claim);
     }
 
-    /// <summary>Waits until the commits before it are visible on every node. Any thread may call this, also during a statement.</summary>
+    /// <summary>Waits until the group's earlier commits are visible on every node. Thread safe, even during a statement.</summary>
     /// <inheritdoc cref="ReadBarrier.WaitForGroupAsync" path="/returns"/>
     public ValueTask<Failure?> WaitForGroupAsync(TimeSpan limit, CancellationToken cancellationToken) =>
         barrier.WaitForGroupAsync(options.Database, owner.Time.DeadlineAfter(limit), cancellationToken);
 
-    /// <summary>Its id in the list of activities.</summary>
+    /// <summary>The transaction's id in the list of activities.</summary>
     public string ActivityIdOn(NodeId self) => ActivityId.OfTransaction(self.Value, id);
 
-    /// <summary>Describes it for operators.</summary>
+    /// <summary>Describes the transaction for the list of activities.</summary>
     /// <param name="self">This node.</param>
     public ActivityItem Describe(NodeId self)
     {
@@ -412,7 +412,7 @@ internal sealed class Transaction(
     private TimeSpan AgeAt(Progress progress, long now) =>
         progress.Age + (IsCounting(progress) ? owner.Time.GetElapsedTime(progress.Since, now) : TimeSpan.Zero);
 
-    /// <summary>Changes what operators see, and returns the timestamp.</summary>
+    /// <summary>Records the current statement and whether it is running, for operators and time limits. Returns the timestamp.</summary>
     private long Enter(bool isRunning, string sql)
     {
         var now = owner.Time.GetTimestamp();
@@ -455,7 +455,7 @@ internal sealed class Transaction(
                 ? await ExecuteInLaneAsync(new(statement, deadline), cancellationToken)
                 : await ExecuteOnSnapshotAsync(statement, memory, deadline, cancellationToken);
 
-        // The rows of the snapshot were reserved while they were read.
+        // Memory for rows from a snapshot was already reserved while they were read.
         return _place == Place.Snapshot || memory.TryGrow(RowCollector.BytesOf(outcome.Result?.Rows))
             ? outcome
             : new(null, Lose(MemoryBudget.ExhaustedInTransaction), IsOver: true);
@@ -465,7 +465,7 @@ internal sealed class Transaction(
     /// As in SQLite, a transaction without the write lock sees the commits before its first read, not only those before its beginning
     /// (docs/adr/0058). In the lane, that applies to each statement.
     /// </summary>
-    /// <returns>Null, or why it cannot see them.</returns>
+    /// <returns>Null, or why the transaction cannot see those commits.</returns>
     private ValueTask<Failure?> WaitForCommitsAsync(Statement statement, Deadline deadline, CancellationToken cancellationToken)
     {
         var takesLock = Journal.IsPinned || options.LockTime == LockTime.AtBeginning;
@@ -624,11 +624,11 @@ internal sealed class Transaction(
     /// <summary>Rolls the transaction back if it is still open.</summary>
     public void Dispose() => TryRollBack(reason: null);
 
-    /// <summary>Rolls the transaction back. False if it has ended, or if its commit has begun, because that may succeed.</summary>
+    /// <summary>Rolls the transaction back. Returns false if it has ended, or if a commit, which may succeed, is in progress.</summary>
     /// <param name="reason">The error for the client's next request; null if the client wants the rollback.</param>
     public bool TryRollBack(Failure? reason) => Move(new Open(), new RolledBack(reason));
 
-    /// <summary>Rolls the transaction back during a request. Returns the error for the client, which is the first reason.</summary>
+    /// <summary>Rolls the transaction back during a request. Returns the client's error; an earlier reason takes precedence.</summary>
     private Failure Lose(Failure reason) => TryRollBack(reason) ? reason : Loss ?? reason;
 
     /// <summary>Changes the stage. If the new stage is final, releases all of the transaction's resources.</summary>
@@ -664,7 +664,7 @@ internal sealed class Transaction(
         owner.Forget(this);
         if (!_progress.IsRunning)
         {
-            // Otherwise the running request does that when it ends.
+            // If a request is running, it frees the journal when it ends.
             ForgetJournal();
         }
 
@@ -672,7 +672,8 @@ internal sealed class Transaction(
     }
 
     /// <summary>
-    /// An ended transaction is kept for minutes. The journal is replaced, because a member of its group may still need it.
+    /// Frees the journal, because an ended transaction is kept for minutes. The journal is replaced instead of cleared, because another
+    /// member of the group may still need it.
     /// </summary>
     private void ForgetJournal() => _work = new(options, new(Journal.Context)) { AsOf = _work.AsOf };
 
@@ -688,7 +689,7 @@ internal sealed class Transaction(
         }
     }
 
-    /// <param name="isInLog">Whether its commit has returned the write lock.</param>
+    /// <param name="isInLog">Whether the transaction's commit has already returned the write lock to the leader.</param>
     private void Release(Resources held, bool isInLog = false)
     {
         held.Snapshot?.Snapshot.Dispose();
@@ -720,7 +721,7 @@ internal sealed class Transaction(
             owner.OnIrreproducible(options.Database);
         }
 
-        // The advice of these errors is meant for a write that can be sent again.
+        // These errors advise the client to send the write again, which is not possible for a commit.
         const string Advice = "This was a commit, so the transaction has ended: run it again from the beginning.";
         return new WriteResult.NotDone(
             failure.Code is FailureCode.Timeout or FailureCode.Overloaded or FailureCode.NoQuorum
@@ -734,7 +735,7 @@ internal sealed class Transaction(
 
     private async Task<WriteResult> CommitWithoutPredecessorAsync(string? key, TimeSpan limit, CancellationToken cancellationToken)
     {
-        // After a claim, the next member of its old group may be waiting for its place.
+        // A transaction that claimed its lock begins no group, because the next member of its old group may be waiting for its turn.
         var mayBeginGroup = _held is { Membership: null, Lock.Target.Claim: null } && _isAboutRows;
         if (_held.Membership is not null && await LeaveGroupAsync(owner.Time.DeadlineAfter(limit), cancellationToken) is { } lost)
         {
@@ -776,7 +777,7 @@ internal sealed class Transaction(
             return await AwaitPredecessorsAsync(settled, limit, cancellationToken);
         }
 
-        // Its grant may have come from a leader that was already deposed, and its client was promised the newest content.
+        // The lock may have been granted by a leader that was already deposed, but the client was promised the latest data.
         var failure = !Journal.IsPinned
             ? null
             : await CatchUpAsync(owner.Time.DeadlineAfter(limit), cancellationToken)
@@ -800,7 +801,7 @@ internal sealed class Transaction(
             : new WriteResult.NotDone(TransactionJournal.PredecessorLost);
     }
 
-    /// <summary>Reserves memory until the transaction ends. False if there is none.</summary>
+    /// <summary>Reserves memory until the transaction ends. Returns false if not enough is available.</summary>
     private bool TryKeep(long bytes)
     {
         lock (_lock)
@@ -820,7 +821,7 @@ internal sealed class Transaction(
         }
     }
 
-    /// <summary>Notes a result from the snapshot, which must be the same when the transaction writes.</summary>
+    /// <summary>Records a snapshot read in the journal, because its result must still be the same when the transaction writes.</summary>
     private StepOutcome Remember(Statement statement, StepOutcome outcome)
     {
         if (
@@ -832,7 +833,7 @@ internal sealed class Transaction(
             return outcome;
         }
 
-        // The transaction may never write, so its reads continue without being kept.
+        // Exceeding a limit does not fail the read, because the transaction may never write. Its reads are just no longer recorded.
         var bytes = Journal.Bytes + WriteSize.Of([statement]);
         _writeRefusal =
             Journal.Steps.Count >= owner.Limits.StatementsMax || bytes > owner.Limits.BytesMax ? TooManyReads
@@ -1003,7 +1004,7 @@ internal sealed class Transaction(
         return outcome;
     }
 
-    /// <summary>A node that is behind would give its client errors about tables and rows that have long changed.</summary>
+    /// <summary>Waits for this node to catch up. A lagging node would report errors about tables and rows that changed long ago.</summary>
     private async Task<Failure?> BeginWithoutLockAsync(Deadline deadline, CancellationToken cancellationToken)
     {
         var failure = await CatchUpAsync(deadline, cancellationToken);
@@ -1016,7 +1017,7 @@ internal sealed class Transaction(
         return failure?.Code == FailureCode.NoQuorum ? locks.NoLeader() : failure;
     }
 
-    /// <summary>Waits until this node has all acknowledged writes. The commits of a group are not among them.</summary>
+    /// <summary>Waits until this node has applied all acknowledged writes. Does not wait for a group's pending commits.</summary>
     private ValueTask<Failure?> CatchUpAsync(Deadline deadline, CancellationToken cancellationToken) =>
         barrier.WaitAsync(options.Database, Consistency with { IsStrong = true, IgnoresGroup = true }, deadline, cancellationToken);
 
@@ -1047,7 +1048,7 @@ internal sealed class Transaction(
                 return refusal;
             }
 
-            // A claim cannot be made a second time, so it keeps the lock.
+            // A claim cannot be repeated, so a claiming transaction keeps the lock while this node catches up.
             var (granted, timeMs) = wanted.Grant!;
             var holdsUntil = claim is null ? behindUntil.Earlier(owner.Time.DeadlineAfter(_catchUpMax)) : behindUntil;
             if (await ReachAsync(granted, holdsUntil, cancellationToken) && (claim is not null || !IsOvertaken(granted.Value)))
@@ -1064,7 +1065,7 @@ internal sealed class Transaction(
         }
     }
 
-    /// <summary>Waits for the answer to a request, and adds the lock to its resources.</summary>
+    /// <summary>Waits for the answer to a lock request, and adds the lock to the transaction's resources.</summary>
     private async Task<LockAnswer> AwaitAnswerAsync(WriteLock wanted, CancellationToken cancellationToken)
     {
         if (!TryHold(held => held with { Lock = wanted }))
@@ -1142,8 +1143,8 @@ internal sealed class Transaction(
     }
 
     /// <summary>
-    /// Closes its group, waits for that group's result, and compares its journal with the committed content. It keeps the write lock. Its
-    /// client may have read on another connection, so it must not follow a commit that this node could not confirm (docs/adr/0058).
+    /// Closes the group, waits for its result, and validates the journal against the committed data, keeping the write lock. The client may
+    /// have read on another connection, so the transaction must not follow a commit that this node could not confirm (docs/adr/0058).
     /// </summary>
     /// <returns>Null, or why the transaction cannot continue.</returns>
     private async Task<Failure?> LeaveGroupAsync(Deadline deadline, CancellationToken cancellationToken)
@@ -1208,7 +1209,7 @@ internal sealed class Transaction(
     {
         public OpenSnapshot? Snapshot { get; init; }
 
-        /// <summary>The write lock that it holds or is waiting for, or null.</summary>
+        /// <summary>The write lock that the transaction holds or is waiting for, or null.</summary>
         public WriteLock? Lock { get; init; }
 
         /// <summary>The group that owns that lock, or null.</summary>

@@ -33,19 +33,19 @@ internal sealed record TransactionOptions
         : LocksAtFirstWrite ? LockTime.AtFirstWrite
         : LockTime.WhenLong;
 
-    /// <summary>Whether even its first read runs in the lane, and not on a snapshot. A client that may only read needs no lane.</summary>
+    /// <summary>Whether even the first read runs in the lane instead of on a snapshot. A read-only client needs no lane.</summary>
     public bool BeginsInLane => Mode == TransactionMode.Immediate || (Mode == TransactionMode.Concurrent && Role >= TokenRole.Write);
 
     /// <summary>
-    /// Whether a deferred transaction takes the write lock at its first write, as in SQLite. No later statement conflicts then, and its
-    /// rows keep their ids.
+    /// Whether a deferred transaction takes the write lock at its first write, as in SQLite. If so, no later statement can conflict, and
+    /// inserted rows keep their ids.
     /// </summary>
     public bool LocksAtFirstWrite { get; init; }
 
-    /// <summary>The minimum log index that its reads must see.</summary>
+    /// <summary>The minimum log index that the transaction's reads must see.</summary>
     public LogIndex MinIndex { get; init; }
 
-    /// <summary>Whether its first read must see every write that any node has acknowledged before that read.</summary>
+    /// <summary>Whether the first read must see every write that any node has acknowledged before that read.</summary>
     public bool IsStrong { get; init; }
 
     /// <inheritdoc cref="Replication.Reads.ReadConsistency.MayUseLease"/>
@@ -68,7 +68,7 @@ internal sealed record TransactionOptions
     /// <summary>Whether the client will send keep-alives, and therefore wants the node's longer time limit as its duration.</summary>
     public bool KeepsAlive { get; init; }
 
-    /// <summary>Whether it must begin on the master, because it will change the schema.</summary>
+    /// <summary>Whether the transaction must begin on the master, because it will change the schema.</summary>
     public bool NeedsMaster { get; init; }
 
     /// <summary>See <see cref="WriteCommand.AsOf"/>; null for the database that has the name when the transaction begins.</summary>
@@ -77,16 +77,16 @@ internal sealed record TransactionOptions
     /// <summary>The client's permissions.</summary>
     public TokenRole Role => Token?.Role ?? TokenRole.Admin;
 
-    /// <summary>Whether only the time between its statements counts towards its time limit.</summary>
+    /// <summary>Whether only the time between statements counts towards the transaction's time limit.</summary>
     public bool MayTakeLong => Token?.MayTakeLong ?? true;
 
-    /// <summary>Whether its client keeps its statements, and wants a <see cref="TransactionTicket"/> with each answer.</summary>
+    /// <summary>Whether the client records its statements, and needs a <see cref="TransactionTicket"/> with each response.</summary>
     public bool WantsTickets { get; init; }
 
-    /// <summary>The ticket of the transaction that it continues after the failure of a node, or null.</summary>
+    /// <summary>The ticket of the transaction that this one resumes after a node failure, or null.</summary>
     public TransactionTicket? Resumes { get; init; }
 
-    /// <summary>Whether the client does not learn the ids of inserted rows unless it selects them. Then they cause no conflicts.</summary>
+    /// <summary>Whether the client sees the ids of inserted rows only if it selects them. Hidden ids cause no conflicts.</summary>
     public bool HidesIds { get; init; }
 
     /// <summary>Whether inserted rows may get different rowids at the commit than when they were first inserted.</summary>

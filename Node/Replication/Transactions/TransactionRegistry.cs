@@ -10,7 +10,7 @@ using DistDb.Node.Replication.Writes;
 namespace DistDb.Node.Replication.Transactions;
 
 /// <summary>The interactive transactions of this node's clients (docs/adr/0061). Thread safe.</summary>
-/// <param name="suspect">Schedules a comparison of a database.</param>
+/// <param name="suspect">Schedules a comparison of a database's replicas, because they may have diverged.</param>
 internal sealed class TransactionRegistry(
     NodeId self,
     TransactionLimits limits,
@@ -31,7 +31,7 @@ internal sealed class TransactionRegistry(
     NodeRuntime runtime
 )
 {
-    /// <summary>Without a leader for this long, a majority is probably down.</summary>
+    /// <summary>If there has been no leader for this long, a majority of the nodes is probably down.</summary>
     private static readonly TimeSpan _electionMax = TimeSpan.FromSeconds(2);
 
     private readonly ConcurrentDictionary<Guid, Transaction> _transactions = [];
@@ -48,7 +48,7 @@ internal sealed class TransactionRegistry(
     /// <summary>The clock.</summary>
     public TimeProvider Time => runtime.Time;
 
-    /// <summary>Whether new transactions are refused, because the node stops.</summary>
+    /// <summary>Whether new transactions are refused because the node is stopping.</summary>
     public bool IsClosed => _isClosed;
 
     /// <summary>The open transactions.</summary>
@@ -59,7 +59,7 @@ internal sealed class TransactionRegistry(
         _transactions.Values.FirstOrDefault(t => t.ActivityIdOn(self) == id)?.TryRollBack(ActivityItem.Cancellation("transaction")) == true;
 
     /// <summary>
-    /// Creates a transaction, which uses nothing until it begins. The caller must dispose it.
+    /// Creates a transaction, which holds no snapshot or lock until it begins. The caller must dispose it.
     /// </summary>
     /// <returns>Null and the reason if this node accepts no more transactions.</returns>
     public Transaction? Open(TransactionOptions transaction, out Failure? failure)
@@ -163,7 +163,7 @@ internal sealed class TransactionRegistry(
                 var wasReading = transaction.IsReading;
                 transaction.TryRollBack(timeout);
 
-                // No more transactions may end than necessary.
+                // Update the count, so that no more readers are rolled back than necessary.
                 if (wasReading && !transaction.IsReading && readers?.ContainsKey(transaction.Options.Database) == true)
                 {
                     readers[transaction.Options.Database]--;

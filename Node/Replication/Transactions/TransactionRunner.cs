@@ -33,7 +33,7 @@ internal sealed class LaneTransaction(TransactionOptions options, TransactionJou
     /// <summary>See <see cref="WriteCommand.AsOf"/>; null until this node has the database.</summary>
     public long? AsOf { get; set; } = options.AsOf;
 
-    /// <summary>The time that its statements have taken, with their repetitions.</summary>
+    /// <summary>The total execution time of the transaction's statements, including re-executions.</summary>
     public TimeSpan Spent { get; set; }
 
     /// <summary>
@@ -42,7 +42,7 @@ internal sealed class LaneTransaction(TransactionOptions options, TransactionJou
     /// </summary>
     public bool IsLong => Spent > _spentMax || journal.Steps.Count > StepsMax;
 
-    /// <summary>Its place in the <see cref="ConflictQueues"/>, or null.</summary>
+    /// <summary>The key of the transaction's queue in the <see cref="ConflictQueues"/>, or null.</summary>
     public int? Queue { get; set; }
 
     /// <summary>Until when its request may wait in that queue; null if it is not waiting.</summary>
@@ -56,7 +56,7 @@ internal sealed class LaneTransaction(TransactionOptions options, TransactionJou
 
 /// <summary>What a transaction wants from its lane.</summary>
 /// <param name="Statement">The statement; null to only compare the journal with the current content.</param>
-/// <param name="Deadline">The end of the wait and of the execution.</param>
+/// <param name="Deadline">The deadline for both waiting and execution.</param>
 internal sealed record LaneRequest(Statement? Statement, Deadline Deadline)
 {
     /// <summary>Whether to describe the statement instead of executing it. The result contains the description as rows.</summary>
@@ -86,7 +86,7 @@ internal sealed class TransactionRunner(
 )
 {
     /// <summary>
-    /// A statement of a member delays the commits of its group. A statement that takes longer than this is run again after those commits.
+    /// A group member's statement delays the group's commits, so one that takes longer than this is run again after those commits.
     /// </summary>
     private static readonly TimeSpan _inGroupMax = TimeSpan.FromMilliseconds(250);
 
@@ -94,7 +94,7 @@ internal sealed class TransactionRunner(
     private readonly List<Call> _waiting = [];
     private readonly ConflictQueues _conflicts = new(runtime.Time);
 
-    // The databases whose savepoint is no longer needed, and those that a long lock holder has to itself.
+    // The databases whose savepoint is no longer needed, and the databases that a long transaction with the write lock uses exclusively.
     private readonly HashSet<string> _abandoned = [];
     private readonly Dictionary<string, LaneTransaction> _exclusive = [];
 
@@ -112,8 +112,8 @@ internal sealed class TransactionRunner(
             $"The database \"{database}\" was dropped or replaced in the meantime. The transaction was rolled back; begin it again."
         );
 
-    /// <summary>Why a journal cannot continue on the current content even if its results are equal, or null.</summary>
-    /// <param name="isOvertaken">Whether it is pinned, and another client has written.</param>
+    /// <summary>Returns why a transaction cannot continue on the current data even if its results are unchanged, or null.</summary>
+    /// <param name="isOvertaken">Whether the journal is pinned, and another client has written since.</param>
     public static Failure? FindLoss(DatabaseSet databases, string database, TransactionJournal journal, bool isOvertaken)
     {
         var hasSeenContent = journal.IsPinned || journal.Steps.Count > 0 || journal.IsResumed;
@@ -124,7 +124,7 @@ internal sealed class TransactionRunner(
             : null;
     }
 
-    /// <summary>Executes a request when its lane is free. The transaction must not have another one.</summary>
+    /// <summary>Executes a request when the database's lane is free. The transaction must have no other pending request.</summary>
     public Task<StepOutcome> RunAsync(LaneTransaction transaction, LaneRequest request)
     {
         var call = new Call(transaction, request, runtime.NewCompletion<StepOutcome>());
@@ -154,7 +154,7 @@ internal sealed class TransactionRunner(
     /// <summary>
     /// Notes that a transaction has ended. Stops its request, and lets the transactions that were waiting for it continue.
     /// </summary>
-    /// <param name="undoes">Whether the writer may still have its effects, which no entry or member of its group will remove.</param>
+    /// <param name="undoes">Whether the writer may still hold changes of the transaction that no entry or group member will undo.</param>
     public void End(LaneTransaction transaction, bool undoes)
     {
         var (database, hasWork) = (transaction.Options.Database, undoes);
@@ -173,7 +173,7 @@ internal sealed class TransactionRunner(
         }
     }
 
-    /// <summary>Whether other transactions of this node wait for a long one.</summary>
+    /// <summary>Whether this is a long transaction for which other transactions on this node are waiting.</summary>
     public bool IsAwaited(LaneTransaction transaction)
     {
         lock (_lock)
@@ -222,7 +222,7 @@ internal sealed class TransactionRunner(
         due.ForEach(database => scheduler.TransactionChanged(database, hasWork: true));
     }
 
-    /// <summary>Executes the waiting requests of a database, and undoes a transaction that has ended. Needs its lane.</summary>
+    /// <summary>Executes a database's waiting requests, and undoes an ended transaction. The caller must hold the lane.</summary>
     /// <param name="interruption">Stops the running statement, and ends its transaction.</param>
     public void Run(string database, CancellationToken interruption)
     {
@@ -307,7 +307,7 @@ internal sealed class TransactionRunner(
         }
         catch (StorageFailedException e) when (e.IsOfChecksum)
         {
-            // If another node has a good copy, the client can go there.
+            // If another node has an intact copy, the client can retry there.
             var code = damage.KeepsDamaged(e) ? FailureCode.TransactionLost : FailureCode.Repairing;
             outcome = new(null, DatabaseWriter.Damaged(e) with { Code = code }, IsOver: true);
             throw;
@@ -329,8 +329,8 @@ internal sealed class TransactionRunner(
     }
 
     /// <summary>
-    /// The leader's notice of a lost lock can be late or lost, and other clients' writes, a restore or a drop arrive meanwhile. Each of
-    /// them changes the file's position. Without this check, the client would see two states in one transaction.
+    /// Returns why the transaction cannot continue, or null. The leader's notice of a lost lock can be late or lost, while other writes, a
+    /// restore or a drop arrive. Each of these changes the file's position. Without this check, one transaction would see two states.
     /// </summary>
     private Failure? FindRefusal(LaneTransaction transaction)
     {
@@ -370,7 +370,7 @@ internal sealed class TransactionRunner(
             return interruption.IsCancellationRequested ? new(null, Interrupted, IsOver: true) : outcome;
         }
 
-        // The entries of other databases count too: a leader that was restarted before them can then rule out a restore.
+        // Include the entries of other databases, so that a leader that was restarted before those entries can rule out a restore.
         journal.Position = Math.Max(journal.Position, position.AppliedOf(database).Value);
         journal.DropUnneededReads();
         outcome =

@@ -8,10 +8,10 @@ namespace DistDb.Node.Replication.Transactions;
 /// What another node needs to resume a transaction, apart from its statements (docs/adr/0061). Clients only receive it in signed form.
 /// </summary>
 /// <param name="Context">The id for the log, the seed and the time. The time is 0 if no statement has run in a lane.</param>
-/// <param name="BegunAtMs">When its age was zero, by the cluster's clock, in milliseconds since 1970 UTC.</param>
+/// <param name="BegunAtMs">When the transaction's age was zero, by the cluster's clock, in milliseconds since 1970 UTC.</param>
 /// <param name="AsOf">See <see cref="WriteCommand.AsOf"/>.</param>
 /// <param name="Position">See <see cref="Database.Writes.TransactionJournal.Position"/>.</param>
-/// <param name="Claim">Its write lock, or null.</param>
+/// <param name="Claim">The claim to the transaction's write lock, or null.</param>
 internal sealed record TransactionTicket(TransactionContext Context, long BegunAtMs, long AsOf, long Position, LockClaim? Claim)
 {
     /// <summary>The length of an encoded ticket, which is enough for the largest values.</summary>

@@ -28,7 +28,7 @@ internal sealed class DatabaseBackups(
     NodeRuntime runtime
 )
 {
-    /// <summary>Returns whether this node still lacks databases that the others have. Its backup of all would consist of gaps.</summary>
+    /// <summary>Returns whether this node still lacks databases that other nodes have, so a full backup would have gaps.</summary>
     public required Func<bool> IsCatchingUp { get; init; }
 
     /// <summary>Copies databases as of one log entry into separate files. Other requests are not blocked.</summary>
@@ -36,7 +36,7 @@ internal sealed class DatabaseBackups(
     /// A database, which need not exist; null for all except the query history, which belongs to its cluster. The directory then also gets
     /// the <see cref="TokenFile"/>.
     /// </param>
-    /// <param name="isStrong">Whether they must have all acknowledged writes, which needs a majority; otherwise this node's.</param>
+    /// <param name="isStrong">Whether to include all acknowledged writes, which needs a majority, or only this node's.</param>
     /// <param name="cancellationToken">Cancels the operation between two databases.</param>
     /// <param name="gaps">Receives the databases that are left out because this node's file is suspect or missing. If it is null, such a
     /// database fails the whole backup.</param>
@@ -163,11 +163,11 @@ internal sealed class DatabaseBackups(
             return (null, moved);
         }
 
-        // Read these before taking the snapshot, because a repair that ends after it must count as later than its backup.
+        // Read these before taking the snapshot, so that a repair that ends after the snapshot counts as later than the backup.
         var copyIndexes = (name is null ? databases.Names.AsEnumerable() : [name]).ToDictionary(database => database, CopyIndexOf);
 
-        // The snapshot selects the databases, because an earlier list could lack one that exists at its entry. The tokens must be of the
-        // same entry: if a database is dropped and its name reused meanwhile, one tenant's token would open the data of the other.
+        // The snapshot selects the databases, because an earlier list could lack one that exists at its entry. The tokens must be from the
+        // same entry: if a database is dropped and its name reused meanwhile, one tenant's token would open another tenant's data.
         WriteRules? rules = null;
         long? uploadIndex = null;
         void AtEntry()
@@ -254,7 +254,7 @@ internal sealed class DatabaseBackups(
             }
             catch (Exception e) when (PinnedDatabases.IsOfStorage(e))
             {
-                // The next databases need the room.
+                // Free the disk space for the next databases.
                 content.Release(database.Name);
                 DatabaseFile.Delete(CopyOf(database.Name));
                 DatabaseFile.Delete(path);

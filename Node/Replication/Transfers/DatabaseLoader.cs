@@ -205,8 +205,8 @@ internal sealed class DatabaseLoader(
                 await Task.Delay(resendInterval, runtime.Time, beforeLoad);
             }
 
-            // A master that is only catching up must not discard the keys, or repeated writes would be executed again.
-            // Under an alarm, they may differ between the files.
+            // A master that is only catching up must not discard the idempotency keys, or repeated writes would be executed again. During
+            // an alarm, the keys may differ between the replicas.
             var isLost = (IsUnusable(load.Name) && !mayBeAtPeer(load.Name)) || availability.HasAlarm(load.Name);
             if (load.Replaces && !isLost && availability.IsStopped(load.Name))
             {
@@ -284,7 +284,7 @@ internal sealed class DatabaseLoader(
         databases.Missing.Contains(name) || availability.IsStopped(name) || availability.HasDamagedPage(name);
 
     /// <summary>
-    /// Moves a file into a staging database, from its end, so that it shrinks while the copies grow. Returns null when it is complete.
+    /// Moves a file into a staging database, last piece first, so that it shrinks while the copies grow. Returns null on success.
     /// </summary>
     private async Task<Failure?> StageAsync(string path, string staging, Caller caller, CancellationToken cancellationToken)
     {
@@ -364,7 +364,7 @@ internal sealed class DatabaseLoader(
                             + "send the file to that node."
                     );
                 case WriteResult.NotDone { Failure: { Code: FailureCode.OutcomeUnknown } failure }:
-                    // The message is about the file, not the database.
+                    // The unknown outcome concerns only the upload. The database itself is certainly unchanged.
                     return failure with
                     {
                         Code = FailureCode.NoQuorum,

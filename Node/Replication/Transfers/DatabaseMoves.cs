@@ -31,7 +31,7 @@ internal sealed class DatabaseMoves(
 )
 {
     /// <summary>
-    /// Enough for a node that is connected. The clients of one that is cut off should soon get the address that it knows.
+    /// Enough for a connected node. A node that is cut off should soon give its clients the address that it knows.
     /// </summary>
     private static readonly TimeSpan _catchUpMax = TimeSpan.FromSeconds(1);
 
@@ -105,8 +105,8 @@ internal sealed class DatabaseMoves(
             return unknown ?? new(FailureCode.Conflict, $"The database \"{name}\" has no write freeze with this id. Nothing was done.");
         }
 
-        // The write freeze is an entry of another lane, so a batch that began before it can be committed after it. This write of the node
-        // itself comes after that batch, and all later batches know the write freeze.
+        // The write freeze is an entry of another lane, so a batch that began before the freeze can be committed after it. This internal
+        // write runs after any such batch, and all later batches see the freeze.
         var last = new WriteCommand
         {
             Database = name,
@@ -198,7 +198,7 @@ internal sealed class DatabaseMoves(
         }
     }
 
-    /// <summary>Calls a function with a snapshot of a database that has an entry, and with the digests of its content.</summary>
+    /// <summary>Calls a function with a database snapshot that includes an entry, and with the digests of its content.</summary>
     private async Task<Failure?> ReadContentAsync(
         string name,
         LogIndex index,

@@ -5,9 +5,9 @@ namespace DistDb.Node.Replication.Transfers;
 
 /// <summary>A database at the entry of a backup.</summary>
 /// <param name="Backup">Describes its backup.</param>
-/// <param name="Creation">The entry that has created it; <see cref="long.MaxValue"/> or a later entry if it was dropped meanwhile.</param>
-/// <param name="Position">The last entry that has changed it.</param>
-/// <param name="CopyIndex">The entry at which this node last got it from another one, as in a repair; 0 if it never has.</param>
+/// <param name="Creation">The entry that created the database; <see cref="long.MaxValue"/> or a later entry if since dropped.</param>
+/// <param name="Position">The last entry that changed the database.</param>
+/// <param name="CopyIndex">The entry at which this node last copied the database from a peer, as in a repair; otherwise 0.</param>
 internal sealed record DatabaseVersion(BackupDescription Backup, long Creation, long Position, long CopyIndex)
 {
     public string Name => Backup.Database;
@@ -16,8 +16,8 @@ internal sealed record DatabaseVersion(BackupDescription Backup, long Creation, 
     public string? Problem { get; init; }
 
     /// <summary>
-    /// Whether the cluster does not have its data at all (<see cref="Commands.Lineage.LacksMain"/>). Then neither an earlier backup of this
-    /// timeline nor its archive has it, and a restore must not take the empty file for the database.
+    /// Whether the cluster lacks the database's data entirely (<see cref="Commands.Lineage.LacksMain"/>). Then neither earlier backups of
+    /// this timeline nor its archive contain the data, and a restore must not mistake the empty file for the database.
     /// </summary>
     public bool IsLost { get; init; }
 }
@@ -32,8 +32,8 @@ internal interface IBackupSnapshot : IDisposable
     TokenSet Tokens { get; }
 
     /// <summary>
-    /// The entry before the oldest upload that is in progress, or null. No backup has staging databases, so the later load of that file
-    /// can be replayed only with the archive from there.
+    /// The entry before the oldest upload in progress, or null. Backups do not contain staging databases, so the later load of the uploaded
+    /// file can be replayed only with the archive from this entry on.
     /// </summary>
     long? UploadIndex { get; }
 

@@ -61,7 +61,7 @@ internal sealed class TemplateCopies(
         result ??= await writer.WriteAsync(command with { Operation = load }, deadline.Remaining, memory: null, cancellationToken);
         if (result is WriteResult.Done { IsDuplicate: true })
         {
-            // Another request was faster. Its client must find the database on this node too.
+            // Another request with this id was faster. The client must still find the database on this node.
             _ = await CatchUpAsync();
         }
 
@@ -119,7 +119,7 @@ internal sealed class TemplateCopies(
                 );
             }
 
-            // Its warnings are about the template's own content, which the copy keeps.
+            // Ignore the import's warnings. They are about the template's own content, which the copy keeps.
             var path = DatabaseFile.PathIn(own, template);
             return
                 await runtime.Run(() => ImportedFile.Prepare(path, foreignKeys, databases.Extensions, [], inTime.Token), inTime.Token)

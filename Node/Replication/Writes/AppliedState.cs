@@ -21,10 +21,10 @@ internal sealed record WriteRules(ClusterPhase Phase, NodeId Master, SchemaPolic
     /// </summary>
     public ImmutableHashSet<string> Dropping { get; init; } = [];
 
-    /// <summary>The moves to and from other clusters, by the names of their databases.</summary>
+    /// <summary>The moves to and from other clusters, by database name.</summary>
     public ImmutableDictionary<string, DatabaseMove> Moves { get; init; } = [];
 
-    /// <summary>The alarms, by the names of their databases.</summary>
+    /// <summary>The alarms, by database name.</summary>
     public ImmutableDictionary<string, Alarm> Alarms { get; init; } = [];
 
     /// <summary>The timeline, and the origins of databases.</summary>
@@ -37,8 +37,8 @@ internal sealed record WriteRules(ClusterPhase Phase, NodeId Master, SchemaPolic
     public int Protocol { get; init; } = ProtocolVersion.Oldest;
 
     /// <summary>Whether a client may change the schema.</summary>
-    /// <param name="node">The node that it uses.</param>
-    /// <param name="client">Its address, or <see cref="ClientAddress.Application"/>.</param>
+    /// <param name="node">The node to which the client is connected.</param>
+    /// <param name="client">The client's address, or <see cref="ClientAddress.Application"/>.</param>
     public bool MayChangeSchema(int node, string? client) => SchemaPolicy.Allows(client, isAtMaster: node == Master.Value);
 
     /// <summary>The rules after a committed batch of the cluster's lane.</summary>
@@ -84,7 +84,7 @@ internal sealed class AppliedState(DatabaseSet databases)
 {
     private readonly Lock _lock = new();
 
-    // The committed entries that the cluster's file lacks.
+    // The committed entries that are not applied to the cluster's file yet.
     private readonly SortedList<long, WriteBatch> _ahead = [];
     private volatile WriteRules _rules = new(default, default, default, null);
     private Guid _clusterId;
@@ -126,7 +126,7 @@ internal sealed class AppliedState(DatabaseSet databases)
     public bool IsFormed { get; private set; }
 
     /// <summary>
-    /// Includes committed entries that are not applied yet, because they may wait behind a drop, which waits for a long write.
+    /// The current rules. They reflect committed entries even before those are applied, which a drop behind a long write may delay.
     /// </summary>
     public WriteRules Rules => _rules;
 
@@ -160,7 +160,7 @@ internal sealed class AppliedState(DatabaseSet databases)
         }
     }
 
-    /// <summary>Reads the state after the cluster's file was opened or changed, before reads and clients learn of that.</summary>
+    /// <summary>Reloads the state after the cluster's file was opened or changed, before reads and clients see the change.</summary>
     /// <param name="clusterId">The cluster's id, if it may be new; otherwise null.</param>
     public void Refresh(Guid? clusterId)
     {

@@ -74,7 +74,7 @@ internal sealed class Authority(AppliedState applied, DatabaseSet databases, Tim
     /// token from reading an old database, and the second prevents an old token from reading rows that were written after it became
     /// invalid.
     /// </summary>
-    /// <param name="database">The database that it uses; null for none.</param>
+    /// <param name="database">The database that the caller uses; null for none.</param>
     /// <param name="asOf">See <see cref="WriteCommand.AsOf"/>; null for whichever database has the name.</param>
     public Failure? Check(Caller caller, string? database = null, long? asOf = null) =>
         CheckToken(caller, database) ?? (caller.Client is null ? null : CheckMove(database)) ?? CheckCreation(database, asOf);
@@ -92,7 +92,7 @@ internal sealed class Authority(AppliedState applied, DatabaseSet databases, Tim
     /// <summary>Reverses <see cref="Watch"/>.</summary>
     public void Forget(IWatched work) => _watched.TryRemove(work, out _);
 
-    /// <summary>Ends the work of revoked and expired tokens. Called every few dozen milliseconds.</summary>
+    /// <summary>Stops work whose token was revoked or has expired. Called every few dozen milliseconds.</summary>
     public void Sweep()
     {
         foreach (var (work, _) in _watched)

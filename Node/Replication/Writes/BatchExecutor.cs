@@ -95,7 +95,7 @@ internal sealed class BatchExecutor(
             }
             else
             {
-                // The write that was running need not be the cause. When each write is executed alone, only the faulty one fails again.
+                // The write that was running may not be the cause. When each write is executed alone, only the faulty one fails again.
                 queue.PutBack([.. writes.Select(write => write with { RunsAlone = true })], batch.Term);
             }
         }
@@ -325,8 +325,8 @@ internal sealed class BatchExecutor(
             }
             else
             {
-                // The failure may depend on one of the others, so this write is executed again too: first in the next batch, where only
-                // committed data affects it.
+                // The failure may depend on an earlier write in the batch, so retry this write too. It runs first in the next batch, where
+                // only committed data affects it.
                 PutBack(from: executedCount - 1);
             }
         }
@@ -363,7 +363,7 @@ internal sealed class BatchExecutor(
 
         var rights = admission.RightsOf(write, run);
 
-        // The commit of a lock holder could not be executed later, and only its own group waits for it.
+        // A lock holder's commit is never cut short: it could not be executed later, and only its own group waits for it.
         var isShortened = write.Command is { Operation: null, Commit: null or { Lock: null } } && limit > urgent.Remaining + _overrunMax;
         limit = isShortened ? new(Math.Clamp(urgent.Remaining.Ticks / 2, _overrunMax.Ticks / 2, WriteScheduler.LongWrite.Ticks)) : limit;
         var started = _time.GetTimestamp();
@@ -408,14 +408,14 @@ internal sealed class BatchExecutor(
             : new WriteOutcome.Failed(batch.Refusal!);
 
     /// <summary>Executes the statements of an interactive transaction, if they still have the results that its client saw.</summary>
-    /// <param name="write">The commit from the client's node. It receives the statements.</param>
+    /// <param name="write">The commit from the client's node. It is replaced by a copy that contains the statements.</param>
     private WriteOutcome ExecuteCommit(ref QueuedWrite write, BatchRun run, WriteRights rights, TimeSpan limit)
     {
         var (request, deadline) = (write.Command.Commit!, _time.DeadlineAfter(limit));
         var journal = TransactionJournal.Of(request);
         if ((run.Batch.Refusal ?? Check(request, journal, write.Command.Caller, run.Batch, rights, limit)) is { } failure)
         {
-            // The position lets the client's node make that statement wait next time.
+            // The position tells the client's node which statement conflicted, so that the node queues it next time.
             return new WriteOutcome.Failed(journal.ConflictPosition is { } position ? failure with { StatementIndex = position } : failure);
         }
 
@@ -428,7 +428,7 @@ internal sealed class BatchExecutor(
         write = write with { Command = commit };
         var outcome = ExecuteWrite(commit, run.Batch, rights with { Expected = journal.Effect }, deadline.Remaining);
 
-        // Another transaction had the same statements. The results that this one's client has seen are not committed.
+        // A duplicate means that another transaction used this key. The results that this client has seen are not committed.
         return outcome is WriteOutcome.Duplicate { Index: var index }
             ? new WriteOutcome.Failed(
                 new(
@@ -441,7 +441,7 @@ internal sealed class BatchExecutor(
     }
 
     /// <summary>Checks that a transaction would have the results that its client saw, if it were the batch's next write.</summary>
-    /// <returns>Why it cannot be committed, or null.</returns>
+    /// <returns>Why the transaction cannot be committed, or null.</returns>
     private Failure? Check(
         CommitRequest commit,
         TransactionJournal journal,
@@ -495,8 +495,8 @@ internal sealed class BatchExecutor(
         };
         if (batch.Scope.Lane == DatabaseName.Cluster)
         {
-            // An operation stores its entry's index, for example as the identity of a new database, and the index is not known yet. So this
-            // was only a trial. The leader executes it again from the log, or its file would differ from the followers'.
+            // An operation stores its entry's index, for example as the identity of a new database, but the index is not known yet. This
+            // run was therefore a trial. The leader executes the entry again from the log, or its file would differ from the followers'.
             transaction.Rollback();
             batch.Transaction = null;
         }
@@ -504,7 +504,7 @@ internal sealed class BatchExecutor(
         raft.Propose(batch.Term, LogCommandCodec.Encode(content), Open(worker, batch));
     }
 
-    /// <summary>Reports an executed batch to the scheduler. Returns what the Raft loop calls with the result of the proposal.</summary>
+    /// <summary>Reports an executed batch to the scheduler. Returns the Raft loop's callback for the result of the proposal.</summary>
     private Action<LogIndex?> Open(Worker worker, ExecutedBatch batch)
     {
         var entry = batch.ToEntry(directory.Self, batch.Transaction?.MayRejectCommit != false);

@@ -20,7 +20,7 @@ internal sealed class BatchPacer(TimeProvider time)
     /// <summary>About three times what the web server needs for a response and the next request.</summary>
     private static readonly TimeSpan _delayPerClient = TimeSpan.FromMicroseconds(150);
 
-    /// <summary>With more clients than this covers, batches are large enough anyway.</summary>
+    /// <summary>Caps the delay. With enough clients to reach this limit, batches are large enough anyway.</summary>
     private static readonly TimeSpan _delayMax = TimeSpan.FromMilliseconds(6);
 
     private int _expectedCount;

@@ -33,7 +33,7 @@ internal sealed class CheckpointSchedule(LogOptions log, int changedMax, Func<st
     /// </summary>
     private const int FilesPerInterval = 10;
 
-    // The files that were changed since the last checkpoint began, and those that it has not synced yet.
+    // The files that have changed since the last checkpoint began, and the files that this checkpoint still has to sync.
     private readonly HashSet<string> _changed = [];
     private readonly Queue<string> _remaining = new();
     private long _changedAt;
@@ -49,8 +49,8 @@ internal sealed class CheckpointSchedule(LogOptions log, int changedMax, Func<st
     private long _logBytesMin;
 
     /// <summary>
-    /// Notes that a file has applied or skipped entries. Skipped entries count too, because after a crash the file may have them only in
-    /// memory.
+    /// Notes that a file has applied or skipped entries. Skipped entries count too, because after a process crash the file may contain them
+    /// without having been synced.
     /// </summary>
     public void NoteChanged(string name)
     {
@@ -60,7 +60,7 @@ internal sealed class CheckpointSchedule(LogOptions log, int changedMax, Func<st
     }
 
     /// <summary>Begins a checkpoint if one is due.</summary>
-    /// <param name="applied">The last entry that all files have.</param>
+    /// <param name="applied">The last entry that has been applied to all files.</param>
     /// <param name="logBytes">The size of the entries in the log.</param>
     /// <param name="tailBytes">The size to which the log is truncated.</param>
     public void Sweep(LogIndex applied, long logBytes, long tailBytes)
@@ -92,7 +92,7 @@ internal sealed class CheckpointSchedule(LogOptions log, int changedMax, Func<st
     }
 
     /// <summary>The next step of the checkpoint, or null.</summary>
-    /// <param name="isFree">Whether a step can have a file's lane now.</param>
+    /// <param name="isFree">Returns whether a step can acquire a file's lane now.</param>
     public WriteStep? Peek(Func<string, bool> isFree) =>
         !_isRunning || _isInStep ? null
         : _remaining.TryPeek(out var name) ? new WriteStep.Sync(name, isFree(name))
@@ -104,7 +104,7 @@ internal sealed class CheckpointSchedule(LogOptions log, int changedMax, Func<st
     /// <summary>Notes that the current step has ended. If it failed, the node stops or a repair follows.</summary>
     public void EndStep() => (_isInStep, _isRunning) = (false, _remaining.TryDequeue(out _));
 
-    /// <summary>Starts over after the files were opened. All of them contain this entry on disk.</summary>
+    /// <summary>Starts over after the files were opened. All files contain the given entry on disk.</summary>
     public void Restart(LogIndex index)
     {
         (_index, _isRunning) = (index, false);

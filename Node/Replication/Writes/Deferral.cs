@@ -28,10 +28,10 @@ internal sealed class Deferral(LogTraffic traffic, TimeProvider time)
     /// </summary>
     private const int DistanceBytesMax = 8192 * LogTraffic.EntryBytesMin;
 
-    /// <summary>How long reads wait for deferred entries. One of them may be a long write, for which local reads never wait.</summary>
+    /// <summary>How long reads wait for deferred entries. The wait is limited because local reads must not wait for a long write.</summary>
     private static readonly TimeSpan _catchUpMax = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>Entries that are still not applied this long after the end of their wait count as lag.</summary>
+    /// <summary>Entries that are still not applied this long after the deferral has ended count as replication lag.</summary>
     private static readonly TimeSpan _applyMax = TimeSpan.FromSeconds(1);
 
     private readonly Deadline _end = time.DeadlineAfter(Delay);
@@ -40,7 +40,7 @@ internal sealed class Deferral(LogTraffic traffic, TimeProvider time)
     private Deadline? _catchUp;
     private Deadline? _lateAt;
 
-    /// <summary>The last entry that has waited.</summary>
+    /// <summary>The last deferred entry.</summary>
     public LogIndex Last { get; private set; }
 
     /// <summary>Whether the entries have waited long enough, or no more are to be expected.</summary>
@@ -54,14 +54,14 @@ internal sealed class Deferral(LogTraffic traffic, TimeProvider time)
     /// </summary>
     public Deadline CatchUp => _catchUp ??= time.DeadlineAfter(_catchUpMax);
 
-    /// <summary>Adds an entry. Returns whether more may follow.</summary>
+    /// <summary>Adds an entry. Returns whether the deferral may continue.</summary>
     public bool TryAdd(Entry entry)
     {
         Last = _lateAt is null ? entry.Index : Last;
         return _lateAt is null && (_bytes += entry.Data.Length) < BytesMax;
     }
 
-    /// <summary>Ends the wait. Does nothing the second time.</summary>
+    /// <summary>Ends the deferral. Further calls do nothing.</summary>
     public void End() => _lateAt ??= time.DeadlineAfter(_applyMax);
 }
 

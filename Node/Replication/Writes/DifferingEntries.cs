@@ -43,8 +43,8 @@ internal sealed partial class DifferingEntries(
     }
 
     /// <summary>
-    /// A bug has kept this node from applying an entry, so its lane stops until it has a copy that includes the entry. If several entries
-    /// shared the step, they are first applied one by one, to find the cause.
+    /// Handles a bug that prevented this node from applying an entry: the lane stops until it receives a copy that includes the entry. If
+    /// several entries shared the step, they are first applied one by one, to find the cause.
     /// </summary>
     /// <param name="worker">The worker that holds the lane. It has already rolled back.</param>
     /// <param name="name">The database.</param>
@@ -54,8 +54,8 @@ internal sealed partial class DifferingEntries(
     {
         if (worker.Step is WriteStep.Commit)
         {
-            // SQLite may have committed. The lane would then skip the entries without answering their clients, and their writes would be
-            // sent again.
+            // SQLite may already have committed. The lane would then skip the entries without answering their clients, and the writes would
+            // be sent again.
             pending.Skipped();
         }
 
@@ -70,7 +70,7 @@ internal sealed partial class DifferingEntries(
         }
     }
 
-    /// <summary>Whether a step's first entry needs <see cref="Apply"/>: it has differed before, or its file is marked.</summary>
+    /// <summary>Whether a step's first entry needs <see cref="Apply"/>, because its result differed or its file is marked.</summary>
     public bool MayDiffer(WriteStep.Replay step) =>
         step.Scope!.Lane is var name
         && (step.IsRepeated || databases.Marks.Of(name) is not null)
@@ -105,7 +105,7 @@ internal sealed partial class DifferingEntries(
         scheduler.Applied(worker, entry);
     }
 
-    /// <summary>Returns false if it has rolled back, because the next attempt must leave out writes.</summary>
+    /// <summary>Tries to commit an entry. Returns false after a rollback, if the next attempt must leave out some writes.</summary>
     private bool TryCommit(EntryTransaction transaction, WriteBatch batch, Attempt attempt)
     {
         var (writer, index) = (transaction.Writer, transaction.Context.Index);
@@ -145,7 +145,7 @@ internal sealed partial class DifferingEntries(
                 throw new InvalidOperationException("SQLite has rejected the commit of an entry without writes.", e);
             }
 
-            // SQLite does not tell which write has made a virtual table reject the commit.
+            // SQLite does not report which write caused a virtual table to reject the commit, so leave out all writes.
             attempt.Writes.Clear();
             attempt.Cause = $"SQLite has rejected the commit here ({e.Rejection}); check the virtual tables of the database";
             Note(e.Message, isOfRejection: true);

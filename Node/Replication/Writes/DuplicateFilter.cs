@@ -13,26 +13,25 @@ internal sealed class DuplicateFilter
     /// <summary>How to handle an attempt that arrives.</summary>
     public enum Arrival
     {
-        /// <summary>The first attempt. It is remembered now.</summary>
+        /// <summary>This is the first attempt, and the filter has recorded it.</summary>
         New,
 
-        /// <summary>Ignore it: the write is in progress or applied, or its node no longer needs the answer.</summary>
+        /// <summary>Ignore the attempt: the write is in progress or applied, or its node no longer needs the answer.</summary>
         Known,
 
-        /// <summary>Rejected before: reject it again.</summary>
+        /// <summary>The write was rejected before; send the same error again.</summary>
         Refused,
 
-        /// <summary>Do not execute it yet: its predecessor has not arrived.</summary>
+        /// <summary>Do not execute the write yet, because its predecessor has not arrived.</summary>
         Early,
     }
 
     /// <summary>Notes that an attempt has arrived.</summary>
     /// <param name="id">The write.</param>
-    /// <param name="oldestPending">The first write of its node that still needs an answer.</param>
-    /// <param name="verdict">The error if it was rejected before.</param>
-    /// <param name="predecessor">The last detached write to its database that its node still waits for; 0 for none, null if the order does
-    /// not matter.</param>
-    /// <param name="isDetached">Whether it must not follow later writes to its database.</param>
+    /// <param name="oldestPending">The sequence number of the node's oldest write that still needs an answer.</param>
+    /// <param name="verdict">The earlier error, if the write was rejected before.</param>
+    /// <param name="predecessor">The sender's last pending detached write to this database; 0 for none, null if unordered.</param>
+    /// <param name="isDetached">Whether the write is detached, and so must not run after later writes to its database.</param>
     /// <param name="database">Its database.</param>
     public Arrival Arrive(
         WriteId id,
@@ -66,7 +65,7 @@ internal sealed class DuplicateFilter
             return Arrival.Early;
         }
 
-        // A later write did not wait for this one, so their node has given up on it.
+        // A later write was sent without this write as its predecessor, so the sending node has given up on this write.
         if (
             isDetached
             && id.Sequence < window.LastOrdered
@@ -115,7 +114,7 @@ internal sealed class DuplicateFilter
         /// <summary>The accepted writes whose order matters, each with its database and predecessor.</summary>
         public Dictionary<long, (string Database, long Sequence)> Predecessors { get; } = [];
 
-        /// <summary>The last of these writes.</summary>
+        /// <summary>The highest sequence number among the accepted writes whose order matters.</summary>
         public long LastOrdered { get; set; }
 
         public void ForgetBefore(long oldestPending)

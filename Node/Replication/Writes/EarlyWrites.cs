@@ -11,7 +11,7 @@ internal sealed class EarlyWrites(TimeProvider time)
 {
     private readonly Dictionary<int, Origin> _origins = [];
 
-    /// <summary>Holds a write. It replaces an earlier attempt.</summary>
+    /// <summary>Holds a write, replacing any earlier attempt of the same write.</summary>
     public void Add(ForwardedWrite write)
     {
         var id = write.Command.Id;
@@ -23,7 +23,7 @@ internal sealed class EarlyWrites(TimeProvider time)
         origin.Writes[id.Sequence] = (write, time.DeadlineAfter(TimeSpan.FromMilliseconds(write.RemainingMs)));
     }
 
-    /// <summary>Passes on a node's writes to a database in order, until one is still early. Drops all whose deadline has passed.</summary>
+    /// <summary>Releases a node's writes to a database in order, up to the first that is still early. Drops expired writes.</summary>
     /// <param name="node">The node.</param>
     /// <param name="database">The database.</param>
     /// <param name="tryAdd">Receives a write; returns false if it is still early.</param>

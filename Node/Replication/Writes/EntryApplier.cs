@@ -34,7 +34,7 @@ internal sealed partial class EntryApplier(
 
     private readonly ReplayOrder _order = new(log.Disk, position);
 
-    /// <summary>Opens an entry that may not be committed yet, so that its clients can be answered sooner.</summary>
+    /// <summary>Executes an entry that may not be committed yet, so that its clients can be answered sooner.</summary>
     public void Prepare(Worker worker, Entry entry)
     {
         var batch = (WriteBatch)entry.ReadCommand()!;
@@ -60,14 +60,14 @@ internal sealed partial class EntryApplier(
         }
         catch (Exception e) when (e is ReplayMismatchException or OperationCanceledException or StorageFailedException { IsDiskFull: true })
         {
-            // This matters only if the entry is committed. Then it is executed again.
+            // The failure matters only if the entry is committed, in which case the entry is executed again.
             run.Transaction?.Rollback();
         }
     }
 
     /// <summary>
-    /// Opens the first of a lane's next entries, and those that can share its commit. Opens none if the worker is interrupted, or has to
-    /// wait for room on the disk.
+    /// Executes a lane's next entry, and the following entries that can share its SQLite commit, and leaves the transaction open. Opens
+    /// nothing if the worker is interrupted, or has to wait for disk space.
     /// </summary>
     /// <exception cref="ReplayMismatchException">An entry has a different effect here than recorded; see
     /// <see cref="DifferingEntries.OnMismatch"/>.</exception>
@@ -79,7 +79,7 @@ internal sealed partial class EntryApplier(
         // The first entry of the last run of consecutive entries. If it overtakes entries of other lanes, so does the whole commit.
         var (count, lastSeries) = (0, entries[0].Index);
 
-        // Operations write little, and may be the ones that make room.
+        // Operations are not limited, because they write little and may free disk space.
         using var scope =
             run.Scope.Lane == DatabaseName.Cluster ? null : new DiskScope(DiskUse.Replay) { Limit = () => _order.RoomOf(lastSeries) };
         try
@@ -92,7 +92,7 @@ internal sealed partial class EntryApplier(
                 count++;
                 Execute(run, entry, entry.ReadCommand());
 
-                // The first entry may have opened the file. If that counted, a busy machine would open it again for each entry.
+                // Do not time the first entry, which may have opened the file. A busy machine would otherwise reopen it for each entry.
                 started ??= runtime.Time.GetTimestamp();
             } while (
                 count < entries.Count
@@ -115,11 +115,11 @@ internal sealed partial class EntryApplier(
         }
         catch (StorageFailedException e) when (e.IsDiskFull && scope is not null)
         {
-            // The rollback gives the space back, which earlier entries may need.
+            // The rollback frees disk space that earlier entries may need.
             run.Transaction?.Rollback();
             if (count > 1)
             {
-                // The first entries may fit alone, and others may wait for them.
+                // The first half may fit on its own, and other entries may be waiting for it.
                 Replay(worker, [.. entries.Take(count / 2)]);
             }
             else if (scope.IsOverLimit)
@@ -154,7 +154,7 @@ internal sealed partial class EntryApplier(
         scheduler.Applied(worker, entry);
     }
 
-    /// <summary>Adds the first of some entries to the query history.</summary>
+    /// <summary>Adds as many entries of a range to the query history as one read of the log returns.</summary>
     public void Record(Worker worker, LogIndex first, LogIndex last)
     {
         var entries = log.Read(first, last, LogEntries.BytesAtOnce);
@@ -210,7 +210,7 @@ internal sealed partial class EntryApplier(
     }
 
     /// <summary>
-    /// Waits until the disk has more room than the failed attempt needed, so that a large entry is not executed again and again.
+    /// Waits until the disk has more free space than the failed attempt needed, so that a large entry is not executed repeatedly.
     /// </summary>
     private void AwaitRoom(Worker worker, long bytes)
     {

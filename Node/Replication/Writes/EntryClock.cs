@@ -22,7 +22,7 @@ internal sealed class EntryClock(NodeId self, MemberDirectory directory, IPeerTr
     public long LeadMs => Math.Max(0, log.Current.LastMs - ResetMs);
 
     /// <summary>
-    /// The time to which the log is reset, in milliseconds since 1970 UTC. Of several possible medians, it is the latest.
+    /// The time to which the log is reset, in milliseconds since 1970 UTC. If the median is uncertain, this is the latest candidate.
     /// </summary>
     public long ResetMs => Median(log.Current.LastMs);
 
@@ -59,7 +59,7 @@ internal sealed class EntryClock(NodeId self, MemberDirectory directory, IPeerTr
         return timeMs <= latestMs || timeMs <= Read(latestMs) + LogTime.LeadMaxMs;
     }
 
-    /// <summary>Returns the log's time. After a reset, it forgets the times that this node has handed out. Needs the lock.</summary>
+    /// <summary>Returns the log's time. After a reset, forgets the times that this node has issued. The caller holds the lock.</summary>
     private long ReadLog()
     {
         var (lastMs, resetIndex) = log.Current;

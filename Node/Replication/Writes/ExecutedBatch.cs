@@ -17,7 +17,7 @@ internal sealed class ExecutedBatch(EntryScope scope, Term term, long begunAt)
     /// <summary>When the execution began, as a timestamp.</summary>
     public long BegunAt { get; } = begunAt;
 
-    /// <summary>When it was proposed, as a timestamp; 0 until then.</summary>
+    /// <summary>When the batch was proposed, as a timestamp; 0 until then.</summary>
     public long ProposedAt { get; set; }
 
     /// <summary>Writes that are part of the log entry.</summary>
@@ -40,8 +40,8 @@ internal sealed class ExecutedBatch(EntryScope scope, Term term, long begunAt)
         Succeeded.Select(s => s.Write).Concat(Unlogged.Select(u => u.Write)).OrderBy(write => write.Command.Id.Sequence);
 
     /// <summary>The entry to propose.</summary>
-    /// <param name="self">This node. The others answer their clients when they execute the entry.</param>
-    /// <param name="mayRejectCommit">Whether SQLite may reject its commit because of the content.</param>
+    /// <param name="self">This node. Other nodes answer their own clients when they execute the entry.</param>
+    /// <param name="mayRejectCommit">Whether SQLite may reject the commit because of the data.</param>
     public OpenEntry ToEntry(NodeId self, bool mayRejectCommit) =>
         new(
             Scope,

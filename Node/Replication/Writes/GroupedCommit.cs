@@ -5,7 +5,7 @@ using DistDb.Node.Telemetry;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>The commit of an interactive transaction, which may be sent together with others (docs/adr/0061).</summary>
-/// <param name="Limit">Its time limit, which begins when it is sent.</param>
+/// <param name="Limit">The commit's time limit, which begins when the commit is sent.</param>
 internal sealed record GroupedCommit(WriteCommand Command, TimeSpan Limit)
 {
     /// <summary>The trace of its client's request; default if there is none.</summary>

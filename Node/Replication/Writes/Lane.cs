@@ -19,15 +19,15 @@ internal sealed class Lane(string name, TimeProvider time)
     /// <summary>A single commit rarely has room for more entries than this.</summary>
     public const int SharedMax = 128;
 
-    /// <summary>An entry usually takes less than a hundredth of this.</summary>
+    /// <summary>The time at which an entry counts as slow. A typical entry takes less than a hundredth of this.</summary>
     private static readonly TimeSpan _costlyEntry = TimeSpan.FromMilliseconds(10);
 
     public string Name { get; } = name;
 
-    /// <summary>The scope of its own entries.</summary>
+    /// <summary>The scope of the entries that need only this lane.</summary>
     public EntryScope Scope { get; } = new(name);
 
-    /// <summary>Its committed entries that are not applied, in the order of the log. An open one is the first.</summary>
+    /// <summary>The committed entries that are not applied yet, in log order. If one of them is open, it is the first.</summary>
     public Queue<LaneEntry> Backlog { get; } = new();
 
     /// <summary>The last entry that was added to the backlog.</summary>
@@ -45,13 +45,13 @@ internal sealed class Lane(string name, TimeProvider time)
     /// <summary>The worker that holds the lane for a step, or null.</summary>
     public Worker? Worker { get; set; }
 
-    /// <summary>Its entry that was executed but is not in the file yet, or null.</summary>
+    /// <summary>The entry that has been executed but is not committed to the file yet, or null.</summary>
     public OpenEntry? Open { get; set; }
 
     /// <summary>On a follower, an entry that clients may wait for, and that is not committed yet.</summary>
     public Entry? Received { get; set; }
 
-    /// <summary>Why its file must be set aside before any other step, or null.</summary>
+    /// <summary>Why the lane's file must be set aside before any other step, or null.</summary>
     public RepairRequest? Repair { get; set; }
 
     /// <summary>
@@ -63,16 +63,16 @@ internal sealed class Lane(string name, TimeProvider time)
     /// <summary>Entries up to this index are committed one at a time, because the entry at this index had an unexpected effect.</summary>
     public LogIndex AloneUpTo { get; set; }
 
-    /// <summary>Whether one of its interactive transactions has a request, or has ended.</summary>
+    /// <summary>Whether an interactive transaction on this database has a pending request, or has ended.</summary>
     public bool HasTransactionWork { get; set; }
 
-    /// <summary>Whether statements have run since its last batch. If so, queued writes run next.</summary>
+    /// <summary>Whether transaction statements have run since the lane's last batch. If so, queued writes run next.</summary>
     public bool HasTransacted { get; set; }
 
-    /// <summary>Whether it may still have to answer clients for entries of an earlier term than the last committed one.</summary>
+    /// <summary>Whether the lane may still have to answer clients for entries from before the last committed term.</summary>
     public bool OwesTerm { get; set; }
 
-    /// <summary>When to look for free pages; null if it was not changed since the last look.</summary>
+    /// <summary>When to check the database for free pages; null if it has not changed since the last check.</summary>
     public Deadline? CompactAt { get; set; }
 
     /// <summary>
@@ -85,13 +85,13 @@ internal sealed class Lane(string name, TimeProvider time)
     /// <summary>For the pacer: the number of writes that waited when the open entry was committed.</summary>
     public int WaitingCount { get; set; }
 
-    /// <summary>Its place among the lanes that may have a step, or null.</summary>
+    /// <summary>The lane's node in the list of lanes that may have a step to run, or null.</summary>
     public LinkedListNode<Lane>? CandidateNode { get; set; }
 
-    /// <summary>Whether a step may begin an entry in it, or sync it.</summary>
+    /// <summary>Whether a step may begin an entry in this lane, or sync its file.</summary>
     public bool IsFree => Worker is null && Open is null && Repair is null;
 
-    /// <summary>Whether it has applied all committed entries, and is doing nothing.</summary>
+    /// <summary>Whether the lane is free and has applied all its committed entries.</summary>
     public bool IsDrained => IsFree && Backlog.Count == 0;
 
     /// <summary>Whether the lane holds no state apart from its pacer, so that it can be removed and created again.</summary>
@@ -101,7 +101,7 @@ internal sealed class Lane(string name, TimeProvider time)
     public bool IsCostly { get; private set; }
 
     /// <summary>
-    /// Updates <see cref="IsCostly"/> after a step that was given some entries. It may have executed only the first ones.
+    /// Updates <see cref="IsCostly"/> after a replay step. The step may have executed only the first of the given entries.
     /// </summary>
     public void NoteReplay(IReadOnlyList<LaneEntry> entries, TimeSpan duration) =>
         IsCostly =

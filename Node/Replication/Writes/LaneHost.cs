@@ -5,7 +5,7 @@ using DistDb.Node.Replication.Integrity;
 
 namespace DistDb.Node.Replication.Writes;
 
-/// <summary>Reads entries and the cluster's state for the <see cref="WriteScheduler"/>, which knows no files and no formats.</summary>
+/// <summary>Reads entries and cluster state for the <see cref="WriteScheduler"/>, which knows nothing of files or formats.</summary>
 /// <param name="isDoubted">See <see cref="VerdictProposer.IsDoubted"/>.</param>
 /// <param name="startWorker">See <see cref="WriteWorkers.StartWorker"/>.</param>
 internal sealed class LaneHost(

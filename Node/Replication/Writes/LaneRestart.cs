@@ -4,7 +4,7 @@ using DistDb.Node.Storage;
 
 namespace DistDb.Node.Replication.Writes;
 
-/// <summary>Lets the lanes continue with files that were just opened: at the node's start, and after a snapshot. Needs all lanes.</summary>
+/// <summary>Restarts the lanes on newly opened files, at startup and after a snapshot. The caller must hold all lanes.</summary>
 internal sealed class LaneRestart(
     DatabaseSet databases,
     RaftStorage log,
@@ -17,7 +17,7 @@ internal sealed class LaneRestart(
     /// <summary>Whether continuing with files at this index would skip entries that the lanes have not applied.</summary>
     public bool WouldSkip(LogIndex index) => index > position.Applied;
 
-    /// <summary>Reads the state from the files, and gives the lanes the entries after them.</summary>
+    /// <summary>Reloads the state from the files, and restarts the lanes at the first entry that the files may lack.</summary>
     /// <param name="known">The last entry that clients may have seen. Reads wait for it.</param>
     /// <param name="hasSkipped">What <see cref="WouldSkip"/> returned before the files were replaced.</param>
     public void Resume(LogIndex known, bool hasSkipped)

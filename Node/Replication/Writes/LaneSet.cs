@@ -4,8 +4,8 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// The lanes, and how far the committed log was handed to them. It keeps the <see cref="ReplicaPosition"/> up to date. Part of the
-/// <see cref="WriteScheduler"/>; not thread safe.
+/// Owns the lanes, tracks how much of the committed log has been dispatched to them, and updates the <see cref="ReplicaPosition"/>. Part of
+/// the <see cref="WriteScheduler"/>; not thread safe.
 /// </summary>
 internal sealed class LaneSet
 {
@@ -29,7 +29,7 @@ internal sealed class LaneSet
 
     public IReadOnlyCollection<Lane> All => _lanes.Values;
 
-    /// <summary>The lanes of databases that may have a step, in the order in which they get one.</summary>
+    /// <summary>The database lanes that may have a step to run, in scheduling order.</summary>
     public LinkedList<Lane> Candidates { get; } = new();
 
     /// <summary>All entries up to this one are applied, or in the backlog of their lanes.</summary>
@@ -41,14 +41,14 @@ internal sealed class LaneSet
     /// <summary>Whether the next entry needs all lanes. It is in the cluster's backlog, and later entries wait in the log.</summary>
     public bool HasBarrier { get; private set; }
 
-    /// <summary>The query history has all entries up to this one.</summary>
+    /// <summary>The last entry that has been recorded in the query history.</summary>
     public LogIndex Recorded
     {
         get;
         set => _position.Record(field = value);
     }
 
-    /// <summary>The last entry that all files have, including the query history.</summary>
+    /// <summary>The last entry that has been applied to all files, including the query history.</summary>
     public LogIndex Applied => FindApplied(Recorded, _lanes.Values);
 
     /// <summary>The lanes with entries that should be applied by now.</summary>
@@ -66,7 +66,7 @@ internal sealed class LaneSet
     public IEnumerable<Lane> Of(EntryScope scope) =>
         scope.Others.Count == 0 ? [this[scope.Lane]] : [this[scope.Lane], .. scope.Others.Select(n => this[n])];
 
-    /// <summary>Makes a lane a candidate, because something has changed for it.</summary>
+    /// <summary>Makes a lane a candidate for a step, because its state has changed. This also ends its deferral.</summary>
     public void Touch(Lane lane)
     {
         lane.Deferral?.End();
@@ -84,8 +84,8 @@ internal sealed class LaneSet
     }
 
     /// <summary>
-    /// Like <see cref="Touch"/>, because a client needs the lane. Deferred entries then come first, because hundreds of other lanes may
-    /// have become due together, for example on a new leader.
+    /// Like <see cref="Touch"/>, for a lane that a client needs. A lane with deferred entries goes to the front, because hundreds of other
+    /// lanes may have become due together, for example on a new leader.
     /// </summary>
     public void Hurry(Lane lane)
     {
@@ -109,7 +109,7 @@ internal sealed class LaneSet
 
     /// <summary>Hands the next committed entry to its lanes.</summary>
     /// <param name="entry">The entry after <see cref="Dispatched"/>.</param>
-    /// <param name="scope">Its lanes; null for none.</param>
+    /// <param name="scope">The lanes that the entry needs; null for none.</param>
     /// <param name="mayDefer">Returns whether nothing on this node waits for a lane's entries.</param>
     public void Dispatch(Entry entry, EntryScope? scope, Func<string, bool> mayDefer)
     {
@@ -164,7 +164,7 @@ internal sealed class LaneSet
         }
     }
 
-    /// <summary>A lane's step has ended, and has answered its clients.</summary>
+    /// <summary>Releases a lane after its step has ended and has answered its clients.</summary>
     public void Release(Lane lane)
     {
         lane.Worker = null;
@@ -199,7 +199,7 @@ internal sealed class LaneSet
         }
     }
 
-    /// <summary>Starts over after the files were opened. They contain all entries up to this one. No entry may be open.</summary>
+    /// <summary>Starts over after the files were opened. They contain all entries up to the index. No entry may be open.</summary>
     public void Restart(LogIndex index, Term term)
     {
         foreach (var lane in _lanes.Values)
@@ -218,7 +218,7 @@ internal sealed class LaneSet
     private static LogIndex FindApplied(LogIndex last, IEnumerable<Lane> lanes) =>
         lanes.Aggregate(last, (min, lane) => lane.Backlog.TryPeek(out var next) ? LogIndex.Min(min, next.Index.Previous) : min);
 
-    /// <summary>Returns whether a lane's newest entry waits for more.</summary>
+    /// <summary>Tries to defer a lane's newest entry until more entries arrive. Returns whether it was deferred.</summary>
     private bool TryDefer(Lane lane, Entry entry)
     {
         var isInDemand = lane.NeededAt is { } neededAt && _time.GetElapsedTime(neededAt) < Deferral.DemandTime;

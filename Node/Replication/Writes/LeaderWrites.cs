@@ -64,7 +64,7 @@ internal sealed class LeaderWrites(
     /// <inheritdoc cref="WriteQueue.Cancel"/>
     public bool Cancel(string id) => queue.Cancel(id);
 
-    /// <summary>On the leader, the databases in which something has waited for a second.</summary>
+    /// <summary>On the leader, the databases in which a write or lock request has waited for at least a second.</summary>
     public List<BlockedWrites> FindBlocked() => queue.FindBlocked(TimeSpan.FromSeconds(1));
 
     /// <summary>
@@ -85,9 +85,9 @@ internal sealed class LeaderWrites(
         locks.Sweep();
     }
 
-    /// <summary>The form in which a write is queued.</summary>
+    /// <summary>Binds a write to the database that currently has its name, before the write is queued.</summary>
     private ForwardedWrite Receive(ForwardedWrite write) =>
-        // While it waits, its database may be dropped, and the name given to another tenant.
+        // While the write waits, its database may be dropped, and the name given to another tenant.
         write.Command.AsOf
             is null
             ? write with

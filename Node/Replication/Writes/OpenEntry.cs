@@ -4,22 +4,22 @@ using DistDb.Node.Raft;
 
 namespace DistDb.Node.Replication.Writes;
 
-/// <summary>How far an <see cref="OpenEntry"/> has come.</summary>
+/// <summary>The stage of an <see cref="OpenEntry"/>.</summary>
 internal enum EntryStage
 {
-    /// <summary>Its effects are in open SQLite transactions. The log has not decided about it.</summary>
+    /// <summary>The entry's changes are in an open SQLite transaction. Raft has not committed or discarded it yet.</summary>
     Executed,
 
-    /// <summary>The log has committed it.</summary>
+    /// <summary>Raft has committed the entry.</summary>
     Committed,
 
-    /// <summary>It is committed, and clients may already know its results, so reads wait for it.</summary>
+    /// <summary>The entry is committed, and clients may already know its results, so reads wait for it.</summary>
     Acknowledged,
 
-    /// <summary>It is in the files.</summary>
+    /// <summary>The entry's changes are committed to the files.</summary>
     Applied,
 
-    /// <summary>Its effects were undone. If the log has it, it is executed again.</summary>
+    /// <summary>The entry's changes were undone. If Raft commits the entry, it is executed again.</summary>
     RolledBack,
 }
 
@@ -28,10 +28,10 @@ internal enum EntryStage
 /// follower's replay. If several replayed entries share one SQLite commit, the last of them represents all. Only the
 /// <see cref="WriteScheduler"/> changes the stage of an open entry.
 /// </summary>
-/// <param name="scope">Its lanes.</param>
-/// <param name="index">Its position in the log; zero for a proposal.</param>
-/// <param name="term">Its term. If the committed log has a different term at that position, it contains a different entry.</param>
-/// <param name="own">The results of the writes in it that clients of this node wait for, in order.</param>
+/// <param name="scope">The lanes that the entry needs.</param>
+/// <param name="index">The entry's log index; zero for a proposal.</param>
+/// <param name="term">The entry's term. If the committed log has another term at that index, it contains a different entry.</param>
+/// <param name="own">The results of the entry's writes that clients of this node are waiting for, in order.</param>
 internal sealed class OpenEntry(
     EntryScope scope,
     LogIndex index,
@@ -39,13 +39,13 @@ internal sealed class OpenEntry(
     IReadOnlyList<(WriteId Id, IReadOnlyList<StatementResult> Results)> own
 )
 {
-    // Held during the answers: its lane must not report later entries to PendingWrites while another thread reports this one.
+    // Held while clients are answered, so that the lane cannot report later entries to PendingWrites before this entry.
     private readonly Lock _answering = new();
     private bool _isAnswered;
 
     public EntryScope Scope { get; } = scope;
 
-    /// <summary>Its position in the log; zero until a proposal is appended.</summary>
+    /// <summary>The entry's log index; zero until a proposal is appended.</summary>
     public LogIndex Index { get; private set; } = index;
 
     public Term Term { get; } = term;
@@ -55,13 +55,13 @@ internal sealed class OpenEntry(
     /// <summary>The writes that this node has executed as the leader; null if the entry is from another node or from the log.</summary>
     public ExecutedBatch? Batch { get; init; }
 
-    /// <summary>Its effects; null if its file already has them, or if the leader has only tried it.</summary>
+    /// <summary>The SQLite transaction; null if the file already contains the entry, or if the leader only made a trial run.</summary>
     public EntryTransaction? Transaction { get; init; }
 
     /// <summary>For metrics: the entries that were executed as recorded.</summary>
     public IReadOnlyList<(int WriteCount, TimeSpan Duration)> Replayed { get; init; } = [];
 
-    /// <summary>Whether it was committed before its execution.</summary>
+    /// <summary>Whether Raft had committed the entry before it was executed.</summary>
     public bool IsFromLog { get; init; }
 
     /// <summary>Whether clients may be answered before the SQLite commit, because that cannot change their results.</summary>
@@ -71,15 +71,15 @@ internal sealed class OpenEntry(
     public bool IsRefused { get; private set; }
 
     /// <summary>
-    /// After a rollback, the leader's writes that can be executed again at once, because they are certainly not in the log. A detached
-    /// write must wait for the log's decision even so, or it could follow a later write of this entry.
+    /// After a rollback, the leader's writes that can be executed again at once, because they are certainly not in the log. An unlogged
+    /// detached write must still wait until the entry's outcome is known, or it could run after a later write of this entry.
     /// </summary>
     public IEnumerable<QueuedWrite> Unsent =>
         Batch is null ? []
         : IsRefused ? Batch.Writes
         : Batch.Unlogged.Select(u => u.Write).Where(write => !write.IsDetached);
 
-    /// <summary>Notes where the log has appended the proposal; null if it has rejected it.</summary>
+    /// <summary>Records the index at which the proposal was appended to the log; null if the proposal was rejected.</summary>
     public void Place(LogIndex? position) => (Index, IsRefused) = (position ?? LogIndex.Zero, position is null);
 
     public void Commit() => Move(Stage == EntryStage.Executed && !IsRefused, EntryStage.Committed, "only a proposed entry is committed");
@@ -92,10 +92,10 @@ internal sealed class OpenEntry(
     public void RollBack() =>
         Move(Stage == EntryStage.Executed, EntryStage.RolledBack, "a committed entry is rolled back only because of its files");
 
-    /// <summary>Rolls it back in any stage, because the files are bad or have rejected it.</summary>
+    /// <summary>Marks the entry as rolled back, even if Raft has committed it, because a file is bad or has rejected it.</summary>
     public void Discard() => Move(Stage < EntryStage.Applied, EntryStage.RolledBack, "only an open entry is discarded");
 
-    /// <summary>Answers the clients, once. If another thread is doing so, waits for it. Thread safe.</summary>
+    /// <summary>Answers the clients exactly once. If another thread is answering them, waits for that thread. Thread safe.</summary>
     public void Answer(PendingWrites pending)
     {
         lock (_answering)

@@ -46,17 +46,17 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     private readonly Dictionary<string, LaneWrites> _lanes = [];
     private Leadership? _leadership;
 
-    // The last committed term, and the lanes that may still apply entries of earlier ones.
+    // The last committed term, and the lanes that may still apply entries of earlier terms.
     private Term _appliedTerm;
     private HashSet<string> _behind = [];
     private long _nextSequence = 1;
     private long _oldest = 1;
     private long _leaderKnownAtMs;
 
-    // As of the last sweep.
+    // The lanes' backlogs as of the last sweep.
     private IReadOnlyDictionary<string, LaneBacklog> _backlogs = new Dictionary<string, LaneBacklog>();
 
-    // The lanes that have held writes back, in the order in which they began to.
+    // The lanes that are holding writes back, in the order in which they started to do so.
     private readonly List<LaneWrites> _holding = [];
     private long _forwardedBytes;
 
@@ -135,10 +135,10 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     }
 
     /// <summary>
-    /// Adds the commits of a group. Those without a result are always sent in one message, so that they reach any leader in their order.
+    /// Adds the commits of a group. The pending commits are always sent in one message, so that any leader receives them in order.
     /// </summary>
     /// <param name="commits">The commits, in their order; their ids are assigned here.</param>
-    /// <param name="resultBytesMax">Maximum bytes of the result rows of each.</param>
+    /// <param name="resultBytesMax">The maximum size of each commit's result rows, in bytes.</param>
     /// <returns>Their results, in the same order.</returns>
     public IReadOnlyList<Task<WriteResult>> SubmitGroup(IReadOnlyList<GroupedCommit> commits, long resultBytesMax)
     {
@@ -244,7 +244,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         }
     }
 
-    /// <summary>Completes a write of this node, which was applied.</summary>
+    /// <summary>Completes a write of this node after it has been applied.</summary>
     public void Applied(WriteId id, LogIndex index, IReadOnlyList<StatementResult> results) =>
         Complete(id, null, new WriteResult.Done(index, results));
 
@@ -284,8 +284,8 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     }
 
     /// <summary>
-    /// Log entries were skipped by installing a snapshot, and writes that were already sent may be among them. They are not sent again.
-    /// Unless they appear in the log later, their outcome is unknown.
+    /// Reports that log entries were skipped, for example by installing a snapshot. Writes that were already sent may be in those entries,
+    /// so they are not sent to a new leader. Unless they appear in the log later, their outcome is unknown.
     /// </summary>
     public void Skipped()
     {
@@ -315,7 +315,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         SendAll(_ => true);
     }
 
-    /// <summary>The leader rejected a write.</summary>
+    /// <summary>Fails a write that the leader has rejected.</summary>
     public void Refused(WriteId id, Term term, Failure failure) => Complete(id, term, new WriteResult.NotDone(failure));
 
     /// <summary>The leader reports that the write was already done earlier, under the same idempotency key.</summary>
@@ -337,7 +337,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         }
     }
 
-    /// <summary>Repeats unanswered writes, and ends those past their deadline. Called every few dozen milliseconds.</summary>
+    /// <summary>Resends unanswered writes, and fails those past their deadline. Called every few dozen milliseconds.</summary>
     /// <param name="backlogs">
     /// The lanes that are behind and make progress. Writes that were already sent wait for these lanes beyond their time limits, because
     /// the backlog may contain their results. New writes to a slow lane are not sent, so that they can fail with a definite error.
@@ -409,7 +409,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     /// <summary>Whether the wait for a write is over. The caller holds the lock.</summary>
     private bool HasExpired(Pending pending, bool isSettled)
     {
-        // Waiting longer for a skipped write would tell nothing more, and a commit would keep its write lock meanwhile.
+        // Waiting longer for a skipped write would not reveal its outcome, and a commit would keep its write lock during the wait.
         var staysUnknown = pending.MayBeSkipped && !isSettled && HasPassedItsTerm(pending);
         if (pending.Abandoned.IsCancellationRequested || staysUnknown)
         {
@@ -434,8 +434,8 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     private bool IsSlow(Pending pending) => _backlogs.GetValueOrDefault(pending.Command.Lane).IsSlow;
 
     /// <summary>
-    /// Ends the wait for some writes. They are removed under the same lock that creates attempts, so no attempt of a write reported as not
-    /// done can be sent to a new leader.
+    /// Fails the pending writes that match a condition. They are removed under the same lock that creates attempts, so a write that was
+    /// reported as not executed can never be sent to a new leader.
     /// </summary>
     private void Expire(Func<Pending, bool, bool> isDue, Func<Failure> notDone)
     {
@@ -447,7 +447,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
                 var isSettled = IsSettled(pending);
                 if (isDue(pending, isSettled))
                 {
-                    // The cluster works, but is busy with other writes.
+                    // A held-back write means that the cluster is available, but busy with other writes.
                     var isBusy = !_stopped && pending.Lane.HeldBack.Contains(pending.Command.Id.Sequence);
                     left.Add(
                         (
@@ -536,13 +536,13 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     /// <summary>Whether this node has applied or skipped every entry that could contain the last attempt of a write.</summary>
     private bool HasPassedItsTerm(Pending pending) => pending.SentTerm < _appliedTerm && !_behind.Contains(pending.Command.Lane);
 
-    /// <summary>Whether a write can still be sent to the leader of a term, now or when it is settled.</summary>
+    /// <summary>Whether a write can still be sent to the leader of a term, now or once its earlier attempts are settled.</summary>
     private static bool MayGoTo(Pending pending, Term term) => pending.SentTerm == term || !(pending.MayBeSkipped || pending.IsOvertaken);
 
     /// <summary>Whether a write can be sent to the leader of a term now.</summary>
     private bool MayGoNow(Pending pending, Term term) => MayGoTo(pending, term) && (IsSettled(pending) || pending.SentTerm == term);
 
-    /// <summary>The detached writes before a write in its lane, the last one first. The caller holds the lock.</summary>
+    /// <summary>The detached writes that precede a write in its lane, newest first. The caller holds the lock.</summary>
     private IEnumerable<Pending> DetachedBefore(Pending pending) =>
         pending.Lane.Detached.Count == 0
             ? []
@@ -589,7 +589,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     private long PredecessorOf(Pending pending, Term term) =>
         pending.Command.IsPlain ? DetachedBefore(pending).FirstOrDefault(earlier => MayGoTo(earlier, term))?.Command.Id.Sequence ?? 0 : 0;
 
-    /// <summary>Sends an attempt of each write that is due and of those that no longer need to wait, the oldest first.</summary>
+    /// <summary>Sends the writes that are due, and the held-back writes that no longer need to wait, oldest first.</summary>
     private void SendAll(Func<Pending, bool> isDue)
     {
         lock (_lock)
@@ -619,7 +619,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         _holding.RemoveAll(lane => lane.HeldBack.Count == 0);
     }
 
-    /// <summary>Adds an attempt of a write, if it may be sent. The first pending commit of a group takes the others with it.</summary>
+    /// <summary>Queues an attempt of a write, if it may be sent. A group's commits are sent with its first pending commit.</summary>
     private void AddAttempt(Pending pending)
     {
         var group = pending.Group;
@@ -647,7 +647,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         }
     }
 
-    /// <summary>Sends the attempts in order. If another thread is sending, it also sends these.</summary>
+    /// <summary>Sends the queued attempts in order. If another thread is already sending, leaves them to that thread.</summary>
     private void SendAttempts()
     {
         while (true)
@@ -677,7 +677,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         }
     }
 
-    /// <summary>Completes a write. A response of a leader counts only for the term that the last attempt was sent to.</summary>
+    /// <summary>Completes a write. A leader's response counts only if it is from the term that the last attempt was sent to.</summary>
     private void Complete(WriteId id, Term? verdictOf, WriteResult result)
     {
         Pending? pending;
@@ -734,7 +734,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         );
 
     /// <summary>
-    /// A write with an idempotency key may have succeeded: it is also absent from the log if an earlier attempt was executed.
+    /// The error for an overtaken write. With an idempotency key its outcome is unknown, because duplicates are not logged either.
     /// </summary>
     private static Failure Overtaken(Pending pending) =>
         pending.Command.IdempotencyKey is not null
@@ -773,7 +773,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     {
         public int Count { get; set; }
 
-        /// <summary>The sequence numbers of the detached ones.</summary>
+        /// <summary>The sequence numbers of the detached writes.</summary>
         public SortedSet<long> Detached { get; } = [];
 
         /// <summary>
@@ -804,10 +804,10 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
 
         public long Bytes { get; } = bytes;
 
-        /// <summary>Its bytes if an attempt was sent to the current leader; otherwise 0.</summary>
+        /// <summary>The write's size in bytes if an attempt was sent to the current leader; otherwise 0.</summary>
         public long ForwardedBytes { get; set; }
 
-        /// <summary>The last entry of its lane that was committed when its deadline passed; null until then.</summary>
+        /// <summary>The last committed entry of the write's lane when the write's deadline passed; null until then.</summary>
         public LogIndex? DecidedBy { get; set; }
 
         public ActivityContext Trace { get; } = trace;
@@ -828,7 +828,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         /// <summary>Whether an attempt may be in an entry that this node skipped.</summary>
         public bool MayBeSkipped { get; set; }
 
-        /// <summary>Whether it is detached, and a later write to its database is in the log, or may be.</summary>
+        /// <summary>Whether this write is detached, and a later write to its database is in the log, or may be.</summary>
         public bool IsOvertaken { get; set; }
 
         public long SentAtMs { get; set; }

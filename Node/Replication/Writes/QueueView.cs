@@ -1,7 +1,7 @@
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>The write queues of a node.</summary>
-/// <param name="PendingWrites">Writes of its clients without a result yet.</param>
+/// <param name="PendingWrites">The number of writes from this node's clients that have no result yet.</param>
 /// <param name="LeaderWrites">At the leader, writes of all clients that wait to be executed.</param>
 internal readonly record struct QueueView(
     int PendingWrites,

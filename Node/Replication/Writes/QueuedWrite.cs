@@ -19,19 +19,19 @@ internal sealed record QueuedWrite(
     /// <summary>If this item only reserves a place in the queue for a lock request, the requested write lock; otherwise null.</summary>
     public TableLock? LockRequester { get; init; }
 
-    /// <summary>Whether it is a commit that must be in the same entry as the one before it.</summary>
+    /// <summary>Whether this is a group member's commit, which must be in the same entry as the preceding commit.</summary>
     public bool IsSuccessor => Command.Commit?.Predecessor is not null;
 
     /// <summary>The node that must be the master if the write changes the schema.</summary>
     public int SchemaNode => Command.Commit?.Master ?? Command.Id.Node;
 
-    /// <summary>When it has reached the leader, as a timestamp.</summary>
+    /// <summary>When the write reached the leader, as a timestamp.</summary>
     public long ArrivedAt { get; init; }
 
-    /// <summary>Set if an operator has cancelled it. Copies of this record share it.</summary>
+    /// <summary>Set if an operator has cancelled the write. Copies of this record share the flag.</summary>
     public StrongBox<bool> IsCancelled { get; } = new();
 
-    /// <summary>Whether it took too long to share a batch, so that the writes behind it must stay in the queue.</summary>
+    /// <summary>Whether the write must run in a batch of its own, because it was too slow or its batch hit an error.</summary>
     public bool RunsAlone { get; init; }
 
     /// <summary>

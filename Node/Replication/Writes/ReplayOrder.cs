@@ -4,9 +4,9 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// Limits the disk space that entries take while an earlier one of another lane is not applied (ADR 40). The leader has only checked that
-/// they fit in the order of the log. Otherwise, a later entry could take the room of an earlier one, which would then wait forever, and so
-/// would a drop that follows it. Thread safe.
+/// Limits the disk space that entries use when they are applied ahead of an earlier entry of another lane (ADR 40). The leader has only
+/// checked that entries fit in log order. Without this limit, a later entry could take the space of an earlier entry, which would then wait
+/// forever, and so would a drop that follows it. Thread safe.
 /// </summary>
 internal sealed class ReplayOrder(DiskAccount disk, ReplicaPosition position)
 {
@@ -15,7 +15,7 @@ internal sealed class ReplayOrder(DiskAccount disk, ReplicaPosition position)
     private readonly PriorityQueue<long, long> _growthByIndex = new();
     private long _aheadBytes;
 
-    /// <summary>The room for an entry that overtakes others; null if it does not.</summary>
+    /// <summary>The disk space that an entry may use if it is applied ahead of earlier entries; otherwise null.</summary>
     public DiskRoom? RoomOf(LogIndex index)
     {
         if (index <= position.Applied.Next)

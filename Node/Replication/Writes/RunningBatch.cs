@@ -3,7 +3,7 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>The writes that a lane has taken from the <see cref="WriteQueue"/>, while it executes them.</summary>
-/// <param name="interruption">Stops the lane's step for other reasons than a cancelled write.</param>
+/// <param name="interruption">Stops the lane's step for reasons other than a cancelled write.</param>
 internal sealed class RunningBatch(CancellationToken interruption) : IDisposable
 {
     private readonly CancellationTokenSource _stop = CancellationTokenSource.CreateLinkedTokenSource(interruption);

@@ -10,7 +10,7 @@ using DistDb.Node.Storage;
 
 namespace DistDb.Node.Replication.Writes;
 
-/// <summary>Installs a snapshot of the cluster's file, which replaces the log up to its entry. Needs all lanes.</summary>
+/// <summary>Installs a snapshot of the cluster's file, which replaces the log up to its index. The caller holds all lanes.</summary>
 internal sealed class SnapshotInstaller(
     NodeFolder folder,
     DatabaseSet databases,
@@ -24,7 +24,7 @@ internal sealed class SnapshotInstaller(
     CancellationToken stopped
 )
 {
-    /// <summary>Replaces the cluster's file, and continues the log after it. The databases that have changed become missing.</summary>
+    /// <summary>Replaces the cluster's file, and continues the log after the snapshot. Changed databases are marked as missing.</summary>
     public void Install(ReceivedSnapshot snapshot)
     {
         var hasFiles = !health.IsReplacingAll;

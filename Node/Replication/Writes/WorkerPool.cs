@@ -2,8 +2,8 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace DistDb.Node.Replication.Writes;
 
-/// <summary>A thread that performs steps, as the <see cref="WriteScheduler"/> knows it. Only the scheduler changes it.</summary>
-/// <param name="wake">Ends its current or next sleep. Called on any thread.</param>
+/// <summary>The <see cref="WriteScheduler"/>'s view of a thread that performs steps. Only the scheduler changes this object.</summary>
+/// <param name="wake">Ends the worker's current or next sleep. Called on any thread.</param>
 [SuppressMessage("Design", "CA1001", Justification = "The token source has neither a timer nor a wait handle.")]
 internal sealed class Worker(Action wake)
 {
@@ -11,13 +11,13 @@ internal sealed class Worker(Action wake)
 
     public Action Wake { get; } = wake;
 
-    /// <summary>Its current step; null while it sleeps.</summary>
+    /// <summary>The current step; null while the worker sleeps.</summary>
     public WriteStep? Step { get; private set; }
 
     /// <summary>When its current or last step began, as a timestamp; null before the first.</summary>
     public long? BegunAt { get; private set; }
 
-    /// <summary>While it sleeps for a pacer, the timestamp at which it wakes up; otherwise <see cref="long.MaxValue"/>.</summary>
+    /// <summary>The timestamp at which a worker that sleeps for a pacer wakes up; otherwise <see cref="long.MaxValue"/>.</summary>
     public long WakesAt { get; set; }
 
     /// <summary>Cancelled if the result of its step would be discarded. The worker then rolls back what it has executed.</summary>
@@ -45,11 +45,11 @@ internal sealed class Worker(Action wake)
 }
 
 /// <summary>
-/// Decides when a worker is woken, added or ended. A few of them run the lanes. A worker in a long step does not count, so the pool adds
-/// another. Part of the <see cref="WriteScheduler"/>; not thread safe.
+/// Decides when a worker is woken, started or stopped. A few workers run all lanes. A worker in a long step does not count towards that
+/// number, so the pool adds another. Part of the <see cref="WriteScheduler"/>; not thread safe.
 /// </summary>
 /// <param name="parallelMax">The number of short steps that may run at once.</param>
-/// <param name="start">Starts another worker. The first one starts by itself.</param>
+/// <param name="start">Starts another worker. The first worker is started outside the pool.</param>
 /// <param name="time">The clock.</param>
 internal sealed class WorkerPool(int parallelMax, Action start, TimeProvider time)
 {
@@ -70,13 +70,13 @@ internal sealed class WorkerPool(int parallelMax, Action start, TimeProvider tim
     /// <summary>The number of workers that were started and have not ended.</summary>
     public int Count { get; private set; } = 1;
 
-    /// <summary>Whether a worker is about to ask for a step, so that no other must be woken.</summary>
+    /// <summary>Whether a worker is about to ask for a step, so that no other worker needs to be woken.</summary>
     public bool IsWaking { get; private set; } = true;
 
     /// <summary>The workers that are in a step.</summary>
     public IReadOnlyList<Worker> Running => _running;
 
-    /// <summary>Whether a step has all lanes.</summary>
+    /// <summary>Whether a running step holds all lanes.</summary>
     public bool IsExclusive => _running is [{ Step.Scope.IsExclusive: true }];
 
     /// <summary>How long a worker's step has taken so far.</summary>
@@ -122,7 +122,7 @@ internal sealed class WorkerPool(int parallelMax, Action start, TimeProvider tim
     /// <returns>The worker to wake, or null.</returns>
     public Worker? Summon(bool hasStep, TimeSpan? dueIn)
     {
-        // A worker in a short step will be back in time.
+        // A worker in a short step will be free soon enough.
         if (hasStep ? HasShortSteps(parallelMax) : IsCovered(dueIn) || HasShortSteps(1))
         {
             return null;

@@ -35,8 +35,8 @@ internal sealed class WriteAdmission(
     /// <summary>Why no write of a batch may open its database, or null.</summary>
     public Failure? RefusalOfBatch(List<QueuedWrite> candidates, string lane)
     {
-        // A repeated write or a commit may need no room. But no write may open a database on a full disk: that takes ballast, and a node
-        // without ballast cannot restart.
+        // A duplicate write or a commit may need no disk space. However, no write may open a database on a full disk, because that uses up
+        // the ballast, and a node without ballast cannot restart.
         return candidates[0].Command.Operation is null
             ? databases.RefusalToWrite(lane) ?? (disks.RefusalOfAll() is { } full && !MayNeedNoRoom() ? full : null)
             : null;

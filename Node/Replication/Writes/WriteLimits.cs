@@ -45,8 +45,8 @@ internal sealed class WriteLimits(long countMax, long bytesMax)
 
         Bytes += count * bytes;
 
-        // A token's first write may take the whole limit, or more. If it all counted, the writes of all other tokens would be refused
-        // for as long as that one write waits.
+        // A token's first write may be as large as the whole limit, or larger. If its full size counted, the writes of all other tokens
+        // would be refused for as long as that write waits.
         var counted = count * (write.Share is null ? bytes : Math.Min(bytes, bytesMax / 2));
         _all = (_all.Count + count, _all.Bytes + counted);
         if (write.Share is { } share && _shares.GetValueOrDefault(share) is var own)

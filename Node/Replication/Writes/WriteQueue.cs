@@ -20,7 +20,7 @@ namespace DistDb.Node.Replication.Writes;
 /// <param name="dropped">Called with each write that is dropped because its term has ended. It is not in the log.</param>
 internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action<WriteId, Term> dropped)
 {
-    /// <summary>Later operations are not considered while this many wait for their lanes.</summary>
+    /// <summary>Only this many waiting operations are considered at a time. Later operations wait behind them.</summary>
     private const int PeekedMax = 64;
 
     private readonly Lock _lock = new();
@@ -73,7 +73,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         }
     }
 
-    /// <summary>Accepts the writes that are sent to the leader of a term from now on, and drops those of another term.</summary>
+    /// <summary>Accepts writes for the given term from now on. If the term has changed, drops all queued writes.</summary>
     /// <param name="term">The term; null if this node is not the leader.</param>
     public void Lead(Term? term)
     {
@@ -98,8 +98,8 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
     }
 
     /// <summary>
-    /// Adds a write, unless it was already received, or was sent to the leader of another term. An early one is added after its
-    /// predecessor.
+    /// Adds a write, unless it was already received, or was sent to the leader of another term. A write that arrives before its predecessor
+    /// is held until the predecessor has been added.
     /// </summary>
     /// <returns>The error to send back at once, or null.</returns>
     public Failure? Enqueue(ForwardedWrite write)
@@ -118,7 +118,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
 
             if (_early.Contains(write.Command.Id.Node))
             {
-                // If one of these is rejected, its retry gets the error.
+                // If a released write is rejected, its node gets the error when it resends the write.
                 _early.Release(write.Command.Id.Node, write.Command.Database, early => TryAdd(early, out _));
             }
 
@@ -142,7 +142,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         }
     }
 
-    /// <summary>Returns false if the write is early.</summary>
+    /// <summary>Queues or rejects a write. Returns false if its predecessor has not arrived yet.</summary>
     private bool TryAdd(ForwardedWrite write, out Failure? verdict)
     {
         var id = write.Command.Id;
@@ -218,7 +218,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         }
     }
 
-    /// <summary>Grants the write lock to a request, and returns that request; null unless one is next in the lane.</summary>
+    /// <summary>If a lock request is next in the lane, grants it the write lock and returns it; otherwise returns null.</summary>
     public TableLock? GrantLock(string name)
     {
         lock (_lock)
@@ -237,11 +237,11 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         }
     }
 
-    /// <summary>Takes a lane's next writes that fit into one batch, the oldest first. None if this node does not lead the term.</summary>
+    /// <summary>Takes a lane's oldest writes that fit into one batch. Takes none if this node is not the leader of the term.</summary>
     /// <param name="name">The lane.</param>
-    /// <param name="operation">The only write to take; null for the next ones.</param>
+    /// <param name="operation">The id of the single operation to take; null to take the next writes.</param>
     /// <param name="term">The term of the batch.</param>
-    /// <param name="running">Lets operators see and cancel them until <see cref="EndRun"/>; or null.</param>
+    /// <param name="running">Lets operators see and cancel the writes until <see cref="EndRun"/>; or null.</param>
     public List<QueuedWrite> Take(string name, WriteId? operation, Term term, RunningBatch? running = null)
     {
         lock (_lock)
@@ -272,7 +272,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
 
             return taken;
 
-            // A member of a group would fail in a later batch. Its node limits the size of the group.
+            // A group member always joins, because it would fail in a later batch. The member's node limits the size of the group.
             bool MayJoin(QueuedWrite next) => !(next.RunsAlone || taken[0].RunsAlone) && (next.IsSuccessor || HasRoomFor(next));
 
             // A group member that keeps the lock continues its transaction after this entry, so the entry must not contain another client's
@@ -284,7 +284,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         }
     }
 
-    /// <summary>A lane has executed its batch. From now on, its writes cannot be cancelled unless they are put back.</summary>
+    /// <summary>Notes that a lane has executed its batch. The writes can no longer be cancelled, unless they are put back.</summary>
     public void EndRun(string name)
     {
         lock (_lock)
@@ -341,8 +341,8 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         }
     }
 
-    /// <summary>Cancels a write that waits or runs. It is rejected soon, and the others of its batch are executed again.</summary>
-    /// <returns>False if there is none with this id.</returns>
+    /// <summary>Cancels a waiting or running write. It is rejected soon, and the other writes of its batch are executed again.</summary>
+    /// <returns>False if there is no write with this id.</returns>
     public bool Cancel(string id)
     {
         lock (_lock)
@@ -367,7 +367,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
     }
 
     /// <summary>
-    /// Rejects the waiting writes whose callers are no longer accepted. A running one is interrupted, and fails when it is executed again.
+    /// Rejects the waiting writes whose callers are no longer authorized. A running write is interrupted, and fails when it is retried.
     /// </summary>
     /// <param name="check">Returns why a write is no longer accepted, or null.</param>
     /// <returns>The answers to send.</returns>
@@ -384,7 +384,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         }
     }
 
-    /// <summary>Whether others wait for a write lock that was granted.</summary>
+    /// <summary>Whether writes or lock requests are waiting for a granted write lock.</summary>
     public bool IsAwaited(TableLock held)
     {
         lock (_lock)
@@ -444,8 +444,8 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
     }
 
     /// <summary>
-    /// Puts writes of a batch back at the front, in their order. If this node no longer leads the batch's term, they are dropped, because
-    /// they must not be appended in another one.
+    /// Puts writes of a batch back at the front, in order. If this node is no longer the leader of the batch's term, the writes are
+    /// dropped, because they must not be appended in another term.
     /// </summary>
     public void PutBack(IReadOnlyList<QueuedWrite> writes, Term term)
     {
@@ -469,7 +469,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         }
     }
 
-    /// <summary>A write of a batch failed. Its duplicates get the same answer.</summary>
+    /// <summary>Records that a write of a batch has failed, so that its duplicates get the same answer.</summary>
     public void Refuse(WriteId id, Failure verdict, Term term)
     {
         lock (_lock)
@@ -554,7 +554,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             set => (field, ExpiredWait) = (value, default);
         }
 
-        /// <summary>The longest time that a write has waited in vain for the current lock holder.</summary>
+        /// <summary>The longest time that a write waited for the current lock holder before it timed out or was cancelled.</summary>
         public TimeSpan ExpiredWait { get; private set; }
 
         /// <inheritdoc cref="Reserve"/>

@@ -6,7 +6,7 @@ namespace DistDb.Node.Replication.Writes;
 /// <summary>Counts the writes of this node's clients in its metrics and in the statistics of statements. Thread safe.</summary>
 internal sealed class WriteRecorder(Authority authority, RequestMeter meter, StatementStatistics statistics, TimeProvider time)
 {
-    /// <summary>The database for which a write counts. Call it before the write, because the name may be given to another one.</summary>
+    /// <summary>The database that a write is counted for. Call this before the write, because the name may be reused later.</summary>
     public DatabaseId? DatabaseOf(WriteCommand write) => authority.IdOf(write.Database);
 
     /// <summary>Counts a write that has ended.</summary>
@@ -30,7 +30,7 @@ internal sealed class WriteRecorder(Authority authority, RequestMeter meter, Sta
             }
             else
             {
-                // The rows of its statements were counted when the client sent them.
+                // The rows of a transaction's statements were already counted when the client sent those statements.
                 statistics.Add(database, "COMMIT", StatementCall.Of(time.GetElapsedTime(started), [], failure));
             }
         }

@@ -10,13 +10,13 @@ internal abstract record WriteResult
     /// <param name="Results">One for each statement.</param>
     public sealed record Done(LogIndex Index, IReadOnlyList<StatementResult> Results) : WriteResult
     {
-        /// <summary>Whether an earlier write with the same idempotency key has these results.</summary>
+        /// <summary>Whether these are the results of an earlier write with the same idempotency key.</summary>
         public bool IsDuplicate { get; init; }
     }
 
     /// <summary>An offline write was executed only on this node's tentative copy of its database.</summary>
-    /// <param name="Id">Its id in the outbox; null if it is not there, because it only reads.</param>
-    /// <param name="Index">The last committed entry that it has seen.</param>
+    /// <param name="Id">The write's id in the outbox; null if it was not added to the outbox, because it only reads.</param>
+    /// <param name="Index">The last committed entry that the write has seen.</param>
     /// <param name="Results">One for each statement.</param>
     public sealed record Tentative(string? Id, LogIndex Index, IReadOnlyList<StatementResult> Results) : WriteResult
     {

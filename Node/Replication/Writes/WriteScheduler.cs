@@ -23,7 +23,7 @@ internal sealed class WriteScheduler
     /// <summary>How long rows of the query history may wait: long enough for a hundred entries. A reader ends the wait.</summary>
     public static readonly TimeSpan HistoryDelay = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>A write that runs for longer than this is long.</summary>
+    /// <summary>A write that runs for longer than this counts as a long write.</summary>
     public static readonly TimeSpan LongWrite = TimeSpan.FromSeconds(1);
 
     /// <summary>Bytes of entries to read from the log under the lock. Nearly always, they are in its cache.</summary>
@@ -66,7 +66,7 @@ internal sealed class WriteScheduler
     // their lanes.
     private readonly List<OpenEntry> _discarded = [];
 
-    // The entries whose clients the current event answers, once it has released the lock.
+    // The entries whose clients are answered after the current event has released the lock.
     private List<OpenEntry>? _acknowledged;
 
     // What other threads want the workers to do.
@@ -82,12 +82,12 @@ internal sealed class WriteScheduler
     /// <summary>Creates a scheduler that has no content until <see cref="Restart"/>.</summary>
     /// <param name="queue">The writes that wait at the leader.</param>
     /// <param name="pending">The writes of this node's clients.</param>
-    /// <param name="position">Advanced here.</param>
+    /// <param name="position">The replica's position, which the scheduler advances.</param>
     /// <param name="health">Decides whether writes may be executed and answered.</param>
     /// <param name="resumptions">Holds back the writes of clients while a new leader waits for transactions.</param>
-    /// <param name="log">Has the committed entries.</param>
+    /// <param name="log">Contains the committed entries.</param>
     /// <param name="checkpoints">From now on, only the scheduler may use it.</param>
-    /// <param name="host">Starts the workers after the first.</param>
+    /// <param name="host">Provides the node's state, and starts all workers except the first.</param>
     /// <param name="parallelMax">The number of short steps that may run at once.</param>
     /// <param name="time">The clock.</param>
     public WriteScheduler(
@@ -118,7 +118,7 @@ internal sealed class WriteScheduler
     }
 
     /// <summary>
-    /// The number of committed entries that are not applied, without those that are deferred, or wait for slow writes or for a copy.
+    /// The number of committed entries that are not applied, except those that are deferred or wait for a slow write or a copy.
     /// </summary>
     public long Lag
     {
@@ -190,14 +190,14 @@ internal sealed class WriteScheduler
     /// <inheritdoc cref="WriteQueue.Enqueue"/>
     public Failure? Enqueue(ForwardedWrite write)
     {
-        // Even a rejected write may have released others that waited for it.
+        // Notify the lane even if the write is rejected, because it may have released early writes that were waiting for it.
         var refusal = _queue.Enqueue(write);
         using var held = Enter();
         _lanes.Hurry(_lanes[write.Command.Lane]);
         return refusal;
     }
 
-    /// <summary>An interactive transaction has begun to wait for the write lock, has a request, or has ended.</summary>
+    /// <summary>Reports that an interactive transaction is waiting for the write lock, has a request, or has ended.</summary>
     /// <param name="database">Its database.</param>
     /// <param name="hasWork">Whether it needs <see cref="WriteStep.Transact"/>.</param>
     public void TransactionChanged(string database, bool hasWork)
@@ -217,14 +217,14 @@ internal sealed class WriteScheduler
         FindDoomed(operation)?.Abort();
     }
 
-    /// <summary>The log is committed up to an entry. May answer clients on the calling thread, which saves them a thread switch.</summary>
+    /// <summary>Reports the log's commit index. May answer clients on the calling thread, which saves a thread switch.</summary>
     public void Committed(LogIndex index)
     {
         using var held = Enter();
         _committed = LogIndex.Max(_committed, index);
     }
 
-    /// <summary>A follower has received entries. It executes those that its clients may wait for while the cluster commits them.</summary>
+    /// <summary>Reports entries that a follower has received. Those that its clients may be waiting for run before they commit.</summary>
     public void Received(IReadOnlyList<Entry> entries)
     {
         if (_pending.Count == 0)
@@ -276,7 +276,7 @@ internal sealed class WriteScheduler
         Interrupt(_ => IsInstalling && IsNeeded(snapshot));
     }
 
-    /// <summary>The leader lacks this node's next entries, so a database's copy that waits for them is rejected.</summary>
+    /// <summary>Reports that the leader lacks this node's next entries. A database copy that is waiting for them is rejected.</summary>
     public void LacksEntries()
     {
         using var held = Enter();
@@ -325,7 +325,7 @@ internal sealed class WriteScheduler
         }
     }
 
-    /// <summary>Acknowledges no more entries, and ends the workers as soon as the acknowledged ones are in the files.</summary>
+    /// <summary>Stops acknowledging entries, and ends the workers once all acknowledged entries are in the files.</summary>
     public void Stop()
     {
         using var held = Enter();
@@ -372,7 +372,7 @@ internal sealed class WriteScheduler
     /// Calls a function with the last entry that any lane may have applied. No lane can apply a later entry during the call, so the
     /// function must return quickly.
     /// </summary>
-    /// <returns>Its result; null if the files are missing or being replaced.</returns>
+    /// <returns>The function's result; null if the files are missing or being replaced.</returns>
     public T? AtDispatched<T>(Func<LogIndex, T?> function)
         where T : class
     {
@@ -382,7 +382,7 @@ internal sealed class WriteScheduler
         }
     }
 
-    /// <summary>For each lane that has not applied all its own committed entries, the last of them.</summary>
+    /// <summary>Returns the index of the last committed entry of each lane that still has entries to apply.</summary>
     public Dictionary<string, long> ListUnapplied()
     {
         lock (_lock)
@@ -395,7 +395,7 @@ internal sealed class WriteScheduler
 
     /// <summary>Begins the work that is due, and ends the writes that have timed out. Called every few dozen milliseconds.</summary>
     /// <param name="logBytes">The size of the entries in the log.</param>
-    /// <param name="isStalled">Whether entries wait for room on the disk. Clients then do not wait for them beyond their limits.</param>
+    /// <param name="isStalled">Whether entries are waiting for disk space. If so, writes get no extra time beyond their limits.</param>
     /// <param name="tailBytes">The size to which the log is truncated.</param>
     /// <returns>The answers to send.</returns>
     public List<WriteRefused> Sweep(long logBytes, bool isStalled = false, long tailBytes = long.MaxValue)
@@ -504,7 +504,7 @@ internal sealed class WriteScheduler
         Settle(lane);
     }
 
-    /// <summary>A lane's open entry is in the files. Reads that wait for it continue, and its clients are answered.</summary>
+    /// <summary>Reports that a lane's open entry is in the files. Resumes the reads that wait for it, and answers its clients.</summary>
     public void Applied(Worker worker, OpenEntry entry)
     {
         using (Enter())
@@ -588,10 +588,10 @@ internal sealed class WriteScheduler
     public void PutBack(OpenEntry entry) => _queue.PutBack([.. entry.Unsent], entry.Term);
 
     /// <summary>
-    /// The files were opened, at the start or with a snapshot. Earlier requests for a repair were about the old content. If entries were
-    /// skipped, <see cref="PendingWrites.Skipped()"/> must precede this.
+    /// Reports that the files were opened, at startup or from a snapshot. Earlier repair requests are dropped, because they concern the old
+    /// content. If entries were skipped, call <see cref="PendingWrites.Skipped()"/> first.
     /// </summary>
-    /// <param name="index">The last entry that all of them have on disk.</param>
+    /// <param name="index">The last entry that all files contain on disk.</param>
     /// <param name="known">
     /// The last entry that any of the files contains. Reads wait until all files have reached it, because clients may already have seen it.
     /// </param>
@@ -604,7 +604,7 @@ internal sealed class WriteScheduler
         _checkpoints.Restart(index);
     }
 
-    /// <summary>The query history has all entries up to this one.</summary>
+    /// <summary>Reports that the query history contains all entries up to the index.</summary>
     public void Recorded(Worker worker, LogIndex index)
     {
         using var held = Enter();
@@ -612,7 +612,7 @@ internal sealed class WriteScheduler
         _lanes.Recorded = index;
     }
 
-    /// <summary>A bug keeps the query history from recording its next entries. The log keeps them for the node's next start.</summary>
+    /// <summary>Stops recording the query history after a bug. The log keeps the unrecorded entries for the node's next start.</summary>
     public void StopHistory()
     {
         using var held = Enter();
@@ -635,7 +635,7 @@ internal sealed class WriteScheduler
 
     /// <summary>A step of a compaction has ended.</summary>
     /// <param name="worker">Its worker.</param>
-    /// <param name="isBusy">Whether it found something to do.</param>
+    /// <param name="isBusy">Whether the step found work to do.</param>
     public void Compacted(Worker worker, bool isBusy)
     {
         using var held = Enter();
@@ -672,7 +672,7 @@ internal sealed class WriteScheduler
             {
                 // The copy waits until its lane has passed the copy's entry. A file that is ahead of the log would show clients rows of
                 // entries that this node has not reached, and backups and comparisons could not pin all files at one entry.
-                // A stopped lane passes its entries right afterwards.
+                // A stopped lane skips its entries right after the copy is installed.
                 var isReplacement = _health.Of(name).IsStopped && !(_lanes.Find(name) is { } lane && HasOperation(lane));
                 if (IsFree(name) && (isReplacement ? _lanes.Dispatched : _position.AppliedOf(name)) >= snapshot.Index)
                 {
@@ -731,7 +731,7 @@ internal sealed class WriteScheduler
                 return new WriteStep.Execute(scope, _leadership.Term, write.Id);
             }
 
-            // Only an operation that will succeed may end a long write, so it is tried first, without that write's lane.
+            // Only an operation that will succeed may abort a long write, so it gets a trial run first, without that write's lane.
             if (FindDoomed(write.Operation) is { Step.Scope.Lane: var doomed })
             {
                 var others = scope with { Others = [.. scope.Others.Where(name => name != doomed)] };
@@ -766,7 +766,7 @@ internal sealed class WriteScheduler
             }
             : scope;
 
-    /// <summary>The worker with a long write to the database that an operation drops or replaces, unless it is ending; or null.</summary>
+    /// <summary>The worker whose long write uses the database that an operation drops or replaces; null if none or aborted.</summary>
     private Worker? FindDoomed(Operation? operation) =>
         ((operation as DropDatabaseOperation)?.Name ?? (operation is LoadDatabaseOperation { Replaces: true } load ? load.Name : null))
             is { } name
@@ -824,7 +824,7 @@ internal sealed class WriteScheduler
     /// <summary>A lane's next step, or null.</summary>
     /// <param name="lane">The lane.</param>
     /// <param name="mayExecute">Whether this node may execute new writes in it.</param>
-    /// <param name="isWaiting">Whether it has work that waits for something outside of the lane.</param>
+    /// <param name="isWaiting">Whether the lane has work that is waiting for something outside the lane.</param>
     private WriteStep? StepOf(Lane lane, bool mayExecute, out bool isWaiting)
     {
         isWaiting = false;
@@ -913,7 +913,7 @@ internal sealed class WriteScheduler
         return IsStopped(lane) ? null : new WriteStep.Replay(lane.NextEntries()) { IsRepeated = next.Index == lane.AloneUpTo };
     }
 
-    /// <summary>The step that ends a lane's open entry; null while the log has not decided.</summary>
+    /// <summary>The step that commits or rolls back a lane's open entry; null while the entry's outcome is unknown.</summary>
     private WriteStep? Close(Lane lane, OpenEntry open)
     {
         if (open.Stage != EntryStage.Executed)
@@ -979,7 +979,7 @@ internal sealed class WriteScheduler
         }
     }
 
-    /// <summary>Takes the lanes of a worker's last step back. Returns its first lane, or null.</summary>
+    /// <summary>Releases the lanes of a worker's last step. Returns the step's first lane, or null.</summary>
     private Lane? End(Worker worker)
     {
         var step = worker.Step;
@@ -1091,7 +1091,7 @@ internal sealed class WriteScheduler
 
         if (entry.Stage == EntryStage.Acknowledged)
         {
-            // The thread that has acknowledged it may not have answered yet, and later entries must not overtake it.
+            // The thread that acknowledged the entry may not have answered its clients yet, and later entries must not overtake it.
             (_acknowledged ??= []).Add(entry);
         }
 
@@ -1129,7 +1129,7 @@ internal sealed class WriteScheduler
             ? _workers.DurationOf(worker) >= _slowReplay
             : lane.PostponedAt is { } at && _time.GetElapsedTime(at) >= _slowReplay;
 
-    /// <summary>Whether a snapshot has anything that this node cannot get from its log.</summary>
+    /// <summary>Whether a snapshot contains anything that this node cannot get from its log.</summary>
     private bool IsNeeded(ReceivedSnapshot snapshot) =>
         !snapshot.IsOfCluster ? _hasContent && !_isSnapshotVoid : !_hasContent || _repair is not null || snapshot.Index > _committed;
 
@@ -1148,15 +1148,15 @@ internal sealed class WriteScheduler
 
     private bool IsClaimed(Lane lane) => _claims.Exists(claim => claim.Includes(lane.Name));
 
-    /// <summary>Whether no worker has any of these lanes.</summary>
+    /// <summary>Whether no worker holds any lane of a scope.</summary>
     private bool IsUnheld(EntryScope scope) =>
         scope.IsExclusive ? _workers.Running.Count == 0 : _lanes.Of(scope).All(lane => lane.Worker is null);
 
-    /// <summary>Whether these lanes have applied all their entries, and are doing nothing.</summary>
+    /// <summary>Whether all lanes of a scope are free and have applied all their entries.</summary>
     private bool IsDrained(EntryScope scope) =>
         IsUnheld(scope) && (scope.IsExclusive ? _lanes.All : _lanes.Of(scope)).All(lane => lane.IsDrained);
 
-    /// <summary>Whether a committed entry is the next one of all its lanes, and they are doing nothing.</summary>
+    /// <summary>Whether a committed entry is next in every lane that it needs, and those lanes are free.</summary>
     private bool IsNext(LaneEntry entry) =>
         IsUnheld(entry.Scope)
         && (entry.Scope.IsExclusive ? _lanes.All : _lanes.Of(entry.Scope)).All(lane =>

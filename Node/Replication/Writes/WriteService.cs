@@ -59,8 +59,8 @@ internal sealed class WriteService(
     ) => ReplicateAsync(write, timeout, memory, isDetached: false, abandoned, CancellationToken.None);
 
     /// <summary>
-    /// Replicates a write whose client does not wait. Writes to the same database that begin after this call are not executed before it.
-    /// The result may lack its rows.
+    /// Replicates a detached write, whose client does not wait for the result. Later writes to the same database cannot overtake it. The
+    /// result may lack its rows.
     /// </summary>
     /// <param name="write">The write; its <see cref="WriteCommand.Id"/> is assigned here.</param>
     /// <param name="timeout">The leader does not execute the write after this time.</param>
@@ -72,7 +72,7 @@ internal sealed class WriteService(
         return result;
     }
 
-    /// <summary>Replicates the commits of a group in one log entry. Each is otherwise like a write of <see cref="WriteAsync"/>.</summary>
+    /// <summary>Replicates a group's commits in one log entry. Apart from that, each behaves as in <see cref="WriteAsync"/>.</summary>
     /// <param name="commits">The commits to one database, in their order.</param>
     /// <returns>Their results, in the same order.</returns>
     public async Task<IReadOnlyList<Task<WriteResult>>> WriteGroupAsync(IReadOnlyList<GroupedCommit> commits)
@@ -103,7 +103,7 @@ internal sealed class WriteService(
     {
         var (started, deadline) = (timeouts.Time.GetTimestamp(), timeouts.Time.DeadlineAfter(timeout));
 
-        // A detached write must not wait, or later ones could overtake it.
+        // A detached write must not wait here, or later writes could overtake it.
         if (
             (isDetached ? availability.Refusal(write.Lane) : await barrier.AdmitAsync(write.Lane, deadline, cancellationToken)) is
             { } refusal
@@ -154,7 +154,7 @@ internal sealed class WriteService(
     {
         if (write.IdempotencyKey is not null && result is WriteResult.NotDone { Failure: { Code: FailureCode.DiskFull } full })
         {
-            // The node may have had no room to look the id up. A client that then retried with a new id would apply the write twice.
+            // The disk may have been too full to look up the id. A client that then retried with a new id would apply the write twice.
             const string Advice = "If this id was sent before, that attempt may have been executed; keep the id when you try again.";
             result = new WriteResult.NotDone(full with { Detail = $"{full.Detail} {Advice}" });
         }
@@ -175,8 +175,8 @@ internal sealed class WriteService(
             .WaitAsync(cancellationToken);
 
     /// <summary>
-    /// Memory for a small result is reserved in advance, if there is any. If a result is larger, the leader rolls the write back and
-    /// reports the size. The write is sent again after this node has reserved that much memory.
+    /// Submits a write, and reserves memory for a small result in advance, if memory is available. If the result is larger, the leader
+    /// rolls the write back and reports the size. The write is sent again after this node has reserved that much memory.
     /// </summary>
     private async Task<WriteResult> SubmitAsync(
         WriteCommand write,
@@ -205,7 +205,7 @@ internal sealed class WriteService(
                 return new WriteResult.NotDone(new(FailureCode.TooLarge, StatementRunner.ResultTooLarge));
             }
 
-            // A little more if possible, because the result may have grown by the next attempt.
+            // Reserve a little more if possible, because the result may have grown by the next attempt.
             setApart = memory.TryGrow(needed + ResultBytesExpected) ? needed + ResultBytesExpected : needed;
             if (setApart == needed && !memory.TryGrow(needed))
             {

@@ -5,7 +5,7 @@ using DistDb.Node.Replication.Snapshots;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>What a <see cref="Worker"/> does next. <see cref="WriteScheduler"/> decides.</summary>
-/// <param name="Scope">The lanes that the worker has to itself during the step; null for none.</param>
+/// <param name="Scope">The lanes that the worker holds exclusively during the step; null for none.</param>
 internal abstract record WriteStep(EntryScope? Scope)
 {
     /// <summary>As the leader, execute a lane's waiting writes, or one operation. This may open and propose an entry.</summary>
@@ -33,7 +33,7 @@ internal abstract record WriteStep(EntryScope? Scope)
     /// <summary>Open a lane's next committed entry, and as many of the following ones as can share its commit.</summary>
     public sealed record Replay(IReadOnlyList<LaneEntry> Entries) : WriteStep(Entries[0].Scope)
     {
-        /// <summary>Whether its only entry has had an unexpected result before (<see cref="WriteScheduler.Repeat"/>).</summary>
+        /// <summary>Whether the step's only entry had an unexpected result before (<see cref="WriteScheduler.Repeat"/>).</summary>
         public bool IsRepeated { get; init; }
     }
 
@@ -64,7 +64,7 @@ internal abstract record WriteStep(EntryScope? Scope)
     /// <summary>Add some of these entries to the query history, and call <see cref="WriteScheduler.Recorded"/>.</summary>
     public sealed record Record(LogIndex First, LogIndex Last) : WriteStep(new EntryScope(DatabaseName.HistoryQuery.Value));
 
-    /// <summary>Return free pages of a database for a moment, and call <see cref="WriteScheduler.Compacted"/>.</summary>
+    /// <summary>Briefly release free pages of a database, and call <see cref="WriteScheduler.Compacted"/>.</summary>
     public sealed record Compact(EntryScope Scope) : WriteStep(Scope)
     {
         /// <summary>Whether the database has not been used for a while, and gives up its cache.</summary>
@@ -74,14 +74,14 @@ internal abstract record WriteStep(EntryScope? Scope)
     /// <summary>Sync a file for a checkpoint. If its lane is busy, the step runs without holding the lane.</summary>
     public sealed record Sync(string Name, bool HasLane) : WriteStep(HasLane ? new EntryScope(Name) : null);
 
-    /// <summary>Record that all files have an entry on disk, and let the log be truncated.</summary>
+    /// <summary>Record that all files contain the entries up to an index on disk, so that the log can be truncated.</summary>
     public sealed record Checkpoint(LogIndex Index) : WriteStep(Scope: null);
 
     /// <summary>Wait until the scheduler wakes the worker, or for a time, which may be infinite.</summary>
     public sealed record Sleep(TimeSpan Duration) : WriteStep(Scope: null);
 
     /// <summary>
-    /// End the worker. After the last one, the files contain all writes that this node has acknowledged, unless they are bad.
+    /// End the worker. Once the last worker has ended, the files contain all writes that this node has acknowledged, unless a file is bad.
     /// </summary>
     public sealed record Stop() : WriteStep(Scope: null);
 }

@@ -28,7 +28,7 @@ internal sealed class WriteSteps(
     InternalErrors errors
 )
 {
-    /// <summary>Performs a step. If that finds a bad file, begins its repair instead.</summary>
+    /// <summary>Performs a step. If the step finds a bad file, begins the repair of that file instead.</summary>
     public void PerformOrRepair(Worker worker, WriteStep step)
     {
         try

@@ -64,7 +64,7 @@ internal sealed class WriteWorkers(
             var signal = runtime.CreateSignal();
             var worker = new Worker(signal.Set);
 
-            // Steps that can be refused or repeated have their own scopes. The others, such as a commit, can only wait.
+            // Steps that can be refused or repeated open their own disk scopes. Other steps, such as a commit, must wait for space.
             using var scope = new DiskScope(DiskUse.Essential) { Waits = true };
 
             // This happens inside the try block, so that an error while reading the log stops the node like any other error.
