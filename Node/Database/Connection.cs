@@ -39,7 +39,7 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>32 MiB.</summary>
     private const int RestoredPagesMax = 8192;
 
-    /// <summary>The rest of an error message is not read. It can quote a value of any size.</summary>
+    /// <summary>Error messages are truncated to this size, because they can quote a value of any size.</summary>
     private const int ErrorBytesMax = 64 * 1024;
 
     private GCHandle _self;
@@ -177,7 +177,7 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>The runtime of the file's node.</summary>
     public NodeRuntime Runtime => Disk.Runtime;
 
-    /// <summary>On a writer: what it has written.</summary>
+    /// <summary>On a writer, tracks how much the connection has written.</summary>
     public WalMeter Meter { get; } = new(DiskAccount.None);
 
     /// <summary>After a burst of writes, the file of the write-ahead log is truncated to this size.</summary>
@@ -195,8 +195,8 @@ internal sealed unsafe class Connection : IDisposable
     public Fts5? Fts5 { get; }
 
     /// <summary>
-    /// An exception in one of <see cref="ConnectionCallbacks"/>, until <see cref="ThrowIfCallbackFailed"/>. It would end the process if it
-    /// reached SQLite's code.
+    /// An exception from one of the <see cref="ConnectionCallbacks"/>, kept until <see cref="ThrowIfCallbackFailed"/>. The exception would
+    /// terminate the process if it reached SQLite's code.
     /// </summary>
     public ExceptionDispatchInfo? CallbackError { get; set; }
 
@@ -375,12 +375,12 @@ internal sealed unsafe class Connection : IDisposable
 
     /// <summary>
     /// Whether so many pages were changed since a savepoint that the whole transaction should be rolled back instead. <c>ROLLBACK TO</c>
-    /// keeps all of them in memory, and does not give their space on the disk back.
+    /// keeps all those pages in memory, and does not free their disk space.
     /// </summary>
     /// <param name="spilledPageCount"><see cref="SpilledPageCount"/> at the savepoint.</param>
     public bool HasChangedMuchSince(int spilledPageCount) => unchecked(SpilledPageCount - spilledPageCount) > Disk.Scale(RestoredPagesMax);
 
-    /// <summary>Removes the limits of a client's statements, which must be reset, and releases the memory that they have left.</summary>
+    /// <summary>Removes the limits of a client's statements, which must have been reset, and frees the memory left behind.</summary>
     public void EndStatements()
     {
         if (_hadLongError)
@@ -486,7 +486,7 @@ internal sealed unsafe class Connection : IDisposable
         return texts;
     }
 
-    /// <summary>Runs internal statements that the user's schema or data can make fail. If one does, all are undone.</summary>
+    /// <summary>Runs internal statements that can fail because of the user's schema or data. If one fails, all are undone.</summary>
     /// <returns>SQLite's error message, or null.</returns>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public string? Attempt(Action run)
@@ -693,7 +693,7 @@ internal sealed unsafe class Connection : IDisposable
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public void DeleteTemporaryFile()
     {
-        // Each change of this setting closes the file. That fails while an extension has a statement running; then the next call does it.
+        // Changing this setting closes the file. That fails while an extension has a statement running, so the next call retries.
         HasUsedTemporaryTables =
             HasUsedTemporaryTables
             && (FindQueryError("PRAGMA temp_store = FILE") ?? FindQueryError("PRAGMA temp_store = DEFAULT")) is not null;
@@ -731,7 +731,7 @@ internal sealed unsafe class Connection : IDisposable
         }
     }
 
-    /// <param name="change">1 when it is opened, -1 when it is closed.</param>
+    /// <param name="change">1 when the connection is opened, -1 when it is closed.</param>
     private void Count(int change)
     {
         FileHandles.Add(change * (_isWriter ? WriterHandleCount : WriterHandleCount - 1));

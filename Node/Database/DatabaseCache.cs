@@ -12,7 +12,7 @@ namespace DistDb.Node.Database;
 
 /// <summary>
 /// The open databases. Files are opened when needed, and closed when too many are open; a <see cref="DatabaseLease"/> prevents that.
-/// Thread safe. Opening or closing one file delays no user of another.
+/// Thread safe. Opening or closing one file does not delay the users of other files.
 /// </summary>
 /// <param name="folder">The directory of the files. Nothing is opened yet.</param>
 internal sealed class DatabaseCache(string folder, DatabaseOptions options, DatabaseList list)
@@ -55,8 +55,8 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     public string Folder { get; } = folder;
 
     /// <summary>
-    /// Held while a file is replaced. Other threads hold it from opening their own connection until its first read, or it could combine
-    /// the old file with the new write-ahead log.
+    /// Held while a file is replaced. Other threads hold it from opening their own connection until the first read, because the connection
+    /// could otherwise combine the old file with the new write-ahead log.
     /// </summary>
     public Lock RenameLock { get; } = new();
 
@@ -69,7 +69,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     /// <summary>Whether the cluster's file is open.</summary>
     public bool IsOpen => _cluster is not null;
 
-    /// <summary>The writer of the cluster's file, which is never closed alone.</summary>
+    /// <summary>The writer of the cluster's file, which is only closed together with all other files.</summary>
     /// <exception cref="InvalidOperationException">The databases are closed.</exception>
     public DatabaseWriter Cluster => _cluster?.Writer ?? throw new InvalidOperationException($"The databases in {Folder} are not open.");
 
@@ -141,8 +141,8 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     /// because the operating system may forget a failed write to a closed file. The write-ahead log then ends early, which can only be
     /// detected by opening the database.
     /// </summary>
-    /// <returns>Also null if it is being dropped, or cannot be opened for a reason that says nothing about its log. Such a file must not
-    /// stop the node while no client needs it.</returns>
+    /// <returns>Also null if the database is being dropped, or cannot be opened for a reason unrelated to its write-ahead log. Such a
+    /// file must not stop the node while no client needs it.</returns>
     /// <inheritdoc cref="LeaseForWriting" path="/exception"/>
     public DatabaseLease? LeaseToSync(string name)
     {
@@ -188,7 +188,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     public DatabaseLease LeaseBriefly(string name) => Lease(name, Purpose.Snapshot);
 
     /// <summary>Creates an empty database. It is on disk when this returns.</summary>
-    /// <param name="name">Its name. Files of an earlier one are deleted: SQLite would apply its write-ahead log to the new file.</param>
+    /// <param name="name">The name. Leftover files are deleted, because SQLite would apply an old WAL to the new file.</param>
     /// <param name="entry">The entry that creates it; null for a built-in database.</param>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void Create(string name, EntryContext? entry)
@@ -240,7 +240,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
 
     /// <summary>Reads the whole file of a small, closed database. That is much cheaper than opening it.</summary>
     /// <param name="index">The last entry that the file must have.</param>
-    /// <returns>Null if it is open, is too large, has a write-ahead log, or is not as expected. Opening it reports any damage.</returns>
+    /// <returns>Null if the file is open, too large, has a WAL, or is not as expected. Opening it reports any damage.</returns>
     public byte[]? TryReadClosed(string name, long index, int bytesMax)
     {
         ClosedFile? closed;
@@ -399,7 +399,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         }
         finally
         {
-            // The old file may have lost its write-ahead log. No file has this stamp, so it is not used again.
+            // The old file may have lost its write-ahead log. The default stamp matches no file, so the old file is never used again.
             EndChange(name, database, database is null ? default(ClosedFile) : null);
         }
     }
@@ -531,7 +531,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     }
 
     /// <summary>Leases a database, and opens it if necessary. A query gets no lease if it does not exist.</summary>
-    /// <returns>What to wait for before the next attempt; null if there is an answer.</returns>
+    /// <returns>A task to wait for before trying again; null if the result is final.</returns>
     private Task? TryLease(string name, Purpose purpose, out DatabaseLease? lease)
     {
         lease = null;

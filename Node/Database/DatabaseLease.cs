@@ -28,7 +28,7 @@ internal sealed class DatabaseLease : IDisposable
     /// <summary>The last entry that changed the database. Valid only while no entry is being committed to it.</summary>
     public long AppliedIndex => _database.Writer.AppliedIndex;
 
-    /// <summary>Whether the database was dropped or replaced. Then errors of a query say nothing about the current file.</summary>
+    /// <summary>Whether the database was dropped or replaced. If so, a query's errors do not indicate damage in the current file.</summary>
     public bool IsOver => _database.IsDisposed;
 
     public void Dispose() => Interlocked.Exchange(ref _end, null)?.Invoke();

@@ -66,7 +66,7 @@ internal sealed class DatabaseList
     /// <summary>Notes the last entry that a file includes.</summary>
     public void SetPosition(string name, long index) => _positions[name] = index;
 
-    /// <summary>Like <see cref="SetPosition"/>, but keeps a later entry, which a copy that is being installed has yet to reach.</summary>
+    /// <summary>Like <see cref="SetPosition"/>, but never moves back, because a copy being installed may still be catching up.</summary>
     public void Advance(string name, long index) => SetPosition(name, Math.Max(index, PositionOf(name)));
 
     /// <summary>The interactive transaction that has made a file's last write; null if that was another write, or is unknown.</summary>
@@ -80,14 +80,14 @@ internal sealed class DatabaseList
     public void SetMissing(string name, MissingFile? missing) =>
         ImmutableInterlocked.Update(ref _missing, all => missing is null ? all.Remove(name) : all.SetItem(name, missing));
 
-    /// <summary>Notes an entry that a file has on disk.</summary>
+    /// <summary>Records that a file is synced to disk up to an entry.</summary>
     public void SetSynced(string name, long index) => _synced[name] = index;
 
-    /// <summary>The entries that the files have on disk, as far as they are known.</summary>
+    /// <summary>The entry up to which each file is synced to disk, where known.</summary>
     public Dictionary<string, long> ListSynced() =>
         _synced.Where(file => HasFile(file.Key)).OrderBy(file => file.Key, StringComparer.Ordinal).ToDictionary();
 
-    /// <summary>Replaces the list with the stored one. No position is known then.</summary>
+    /// <summary>Replaces the list with the stored list, and forgets all positions.</summary>
     /// <param name="databases">The stored list.</param>
     /// <param name="index">The last entry of the cluster's file.</param>
     public void Reset(IReadOnlyList<RegisteredDatabase> databases, long index)

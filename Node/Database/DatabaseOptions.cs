@@ -198,7 +198,7 @@ internal sealed record DatabaseOptions
     /// </summary>
     internal static long OpenMemoryBytesMax { get; } = Math.Max(64 * 1024 * 1024, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 5);
 
-    /// <summary>What an open database with a few tables needs, with the pages of its last writes.</summary>
+    /// <summary>The memory that an open database with a few tables needs, including the pages of its last writes.</summary>
     internal const long OpenDatabaseBytes = 192 * 1024;
 
     /// <summary>At least this many databases stay open, regardless of the resources that they use.</summary>

@@ -152,16 +152,16 @@ internal sealed class DatabaseSet : IDisposable
     public bool IsReplacedAfter(string name, long index) => _list.IsReplacedAfter(name, index);
 
     /// <summary>
-    /// Like <see cref="IsReplacedAfter"/>, but also true if the database has changed since, and this node cannot tell how: it knows no
-    /// restore from before its start or its last snapshot. Thread safe.
+    /// Like <see cref="IsReplacedAfter"/>, but also true if the database has changed since and this node cannot tell how, because it does
+    /// not know about restores from before its start or its last snapshot. Thread safe.
     /// </summary>
     /// <param name="name">The database.</param>
     /// <param name="index">An entry that this node has applied.</param>
     public bool MayBeReplacedAfter(string name, long index) => _list.MayBeReplacedAfter(name, index);
 
     /// <summary>
-    /// Whether a file may have been dropped, restored or repaired after an entry. What was found at that entry is then out of date. Thread
-    /// safe.
+    /// Whether a file may have been dropped, restored or repaired after an entry. If so, the findings of a comparison at that entry are out
+    /// of date. Thread safe.
     /// </summary>
     public bool IsSettledAfter(string name, long index) => _list.IsSettledAfter(name, index);
 
@@ -185,7 +185,7 @@ internal sealed class DatabaseSet : IDisposable
 
     /// <summary>Checks that the disk has room for a copy, before it begins. Thread safe.</summary>
     /// <param name="name">The database to copy; null for all.</param>
-    /// <param name="isRewritten">Whether each copy is then written once more, one after the other.</param>
+    /// <param name="isRewritten">Whether each copy is then rewritten, one at a time, which needs space for the largest again.</param>
     /// <exception cref="DiskFullException">It does not fit.</exception>
     public void RequireRoomToCopy(string? name, bool isRewritten = false)
     {
@@ -294,7 +294,7 @@ internal sealed class DatabaseSet : IDisposable
     /// <summary>Begins a log entry.</summary>
     /// <param name="name">Its database, or <see cref="DatabaseName.Cluster"/>.</param>
     /// <param name="entry">The entry.</param>
-    /// <returns>Null if it was applied before the files were opened, or is skipped because its database is missing.</returns>
+    /// <returns>Null if the entry was applied before the files were opened, or is skipped because its database is missing.</returns>
     /// <inheritdoc cref="DatabaseWriter.Begin" path="/exception"/>
     public EntryTransaction? Begin(string name, EntryContext entry)
     {
@@ -334,8 +334,8 @@ internal sealed class DatabaseSet : IDisposable
     }
 
     /// <summary>
-    /// Notes that an operation which the cluster's file already has would have changed missing databases. Otherwise a snapshot could report
-    /// an earlier entry for such a database, and its receiver would keep a file from before a drop or restore.
+    /// Advances the missing databases that an operation would have changed, if the cluster's file already contains it. Otherwise a snapshot
+    /// could report an earlier entry for such a database, and its receiver would keep a file from before a drop or restore.
     /// </summary>
     public void SkipOperation(Operation? operation, EntryScope scope, EntryContext entry)
     {
@@ -347,7 +347,7 @@ internal sealed class DatabaseSet : IDisposable
         }
     }
 
-    /// <summary>Whether a later entry may share an open one's commit. The content is then the same as with a commit for each.</summary>
+    /// <summary>Whether a later entry may share an open entry's commit. The result is the same as with separate commits.</summary>
     public bool MayShareCommit(EntryTransaction entry, long nextIndex) =>
         entry.Name != DatabaseName.Cluster && entry.Writer.MayShareCommit && !_snapshots.Separates(entry.Context.Index, nextIndex);
 
@@ -513,7 +513,7 @@ internal sealed class DatabaseSet : IDisposable
         }
     }
 
-    /// <summary>Adds the writes of committed entries to the query history, unless it has them. Needs the history's lane.</summary>
+    /// <summary>Adds the writes of committed entries to the query history, skipping duplicates. Needs the history's lane.</summary>
     /// <param name="entries">Entries in the order of the log, without a gap since the last call.</param>
     /// <inheritdoc cref="DatabaseWriter.Commit" path="/exception"/>
     public void Record(IEnumerable<(long Index, WriteBatch Batch)> entries)
@@ -588,7 +588,7 @@ internal sealed class DatabaseSet : IDisposable
     /// <exception cref="IOException">The storage failed: the node must stop.</exception>
     public void WriteCheckpoint(long index) => new CheckpointFile(index, LastTimeMs, _list.ListSynced()).Write(Folder);
 
-    /// <summary>Continues the draft of a staged file, or compacts a database, for a few milliseconds. It has no open entry.</summary>
+    /// <summary>Extends a staged file's draft, or compacts a database, for a few milliseconds. No entry may be open.</summary>
     /// <param name="name">The database.</param>
     /// <param name="isIdle">Whether it also gives up its cache, because it has not been used for a while.</param>
     /// <returns>Whether there was something to do.</returns>
@@ -645,7 +645,7 @@ internal sealed class DatabaseSet : IDisposable
         });
 
     /// <summary>Prepares <see cref="Replace"/>. The databases that are current here are synced, and the others become missing.</summary>
-    /// <param name="positions">The files after it, with their last entries.</param>
+    /// <param name="positions">The files of the snapshot, with their last entries.</param>
     public void KeepCurrent(IReadOnlyDictionary<string, long> positions)
     {
         Missing.Expect();
@@ -655,7 +655,7 @@ internal sealed class DatabaseSet : IDisposable
         {
             if (!Names.Contains(name))
             {
-                // A crash may have left the file of a creation that the cluster's file lacks.
+                // A crash may have left the file of a new database whose creation the cluster's file does not record.
                 DatabaseFile.Delete(PathOf(name));
             }
             else if (PositionOf(name) == position)
@@ -768,7 +768,7 @@ internal sealed class DatabaseSet : IDisposable
             _snapshots.LoseIdle(name);
         }
 
-        // A backup of a large database could never complete if it were ended. While it runs, ending clients' reads would gain nothing.
+        // Backups are not aborted, or a large one might never complete. While one runs, aborting clients' reads would gain nothing.
         if (!_snapshots.HasOpened(name))
         {
             writer.RestartWal(writer.Wal.IsTooLarge && _databases.Find(name) is { } database ? database.Readers.MarkReads : null);
@@ -794,7 +794,7 @@ internal sealed class DatabaseSet : IDisposable
     }
 
     /// <summary>
-    /// A late repair could take away the file that an operator has just chosen, or end an alarm whose cause its comparison has not seen.
+    /// Whether a verdict is too late. It could replace the file that an operator just chose, or end an alarm that its comparison missed.
     /// </summary>
     private bool IsOutOfDate(VerdictOperation verdict) =>
         IsSettledAfter(verdict.Name, verdict.ComparedAt)
@@ -804,7 +804,7 @@ internal sealed class DatabaseSet : IDisposable
         );
 
     /// <summary>
-    /// This precedes the cluster's commit. If a crash loses that, all later entries of the database are applied again too.
+    /// Creates a database's file before the cluster's commit. If a crash loses that commit, the database's later entries are replayed too.
     /// </summary>
     private void CreateFile(string name, bool foreignKeys, EntryContext entry)
     {
@@ -815,7 +815,7 @@ internal sealed class DatabaseSet : IDisposable
     }
 
     /// <summary>
-    /// The resulting database is missing if it depends on a missing file: either the staged file, or the old file with the internal tables.
+    /// Loads a staged file. The database becomes missing if the staged file, or the old file with the internal tables, is missing.
     /// </summary>
     private void LoadFile(LoadDatabaseOperation load, EntryContext entry)
     {

@@ -31,7 +31,7 @@ internal sealed record FileMark(ulong Id, long Index, bool IsOfRejection, string
         return writer.ToArray();
     }
 
-    /// <summary>The mark of a file that has had this difference after an earlier one, which may be null.</summary>
+    /// <summary>Combines this new difference with the file's earlier mark, which may be null.</summary>
     public FileMark After(FileMark? earlier) =>
         earlier is null || (earlier.IsOfRejection && !IsOfRejection) ? this : earlier with { Id = unchecked((31 * earlier.Id) + Id) };
 }

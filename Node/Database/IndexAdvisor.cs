@@ -43,7 +43,7 @@ internal sealed class IndexAdvisor
     /// </summary>
     /// <param name="sql">A statement whose parameters are all <c>?</c>.</param>
     /// <param name="schema">The objects of its database, in the order of their creation.</param>
-    /// <param name="folder">Where to put the copy for a moment.</param>
+    /// <param name="folder">The directory for the temporary copy.</param>
     /// <param name="options">The library, extensions and limits.</param>
     /// <exception cref="StorageFailedException">The copy cannot be written.</exception>
     public static string? Suggest(string sql, IReadOnlyList<SchemaObject> schema, string folder, DatabaseOptions options)

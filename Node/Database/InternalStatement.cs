@@ -128,6 +128,6 @@ internal sealed unsafe class InternalStatement(Connection connection, string sql
         }
     }
 
-    /// <summary>A parameter that could not be bound would be stored as NULL.</summary>
+    /// <summary>Throws if binding has failed, because an unbound parameter would be stored as NULL.</summary>
     private InternalStatement Bound(int code) => code == Sqlite3.Ok ? this : throw connection.InternalFailed(code);
 }

@@ -39,7 +39,7 @@ internal sealed class MaintenanceRequests
         }
     }
 
-    /// <summary>The order of a dictionary differs between processes, and the simulator must be able to repeat a run.</summary>
+    /// <summary>Sorts the paths, because dictionary order differs between processes, and simulator runs must be repeatable.</summary>
     private static IEnumerable<string> Sort<T>(ConcurrentDictionary<string, T> requests) =>
         requests.IsEmpty ? [] : requests.Keys.Order(StringComparer.Ordinal);
 }

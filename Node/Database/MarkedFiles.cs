@@ -23,7 +23,7 @@ internal sealed class MarkedFiles(string folder)
     /// <summary>A database's mark, or null.</summary>
     public FileMark? Of(string name) => _marks.GetValueOrDefault(name);
 
-    /// <summary>Notes the mark that a file has, or is about to get. A start will look for it once this has returned.</summary>
+    /// <summary>Records a file's current or imminent mark. Once this returns, the node looks for the mark after a restart.</summary>
     /// <exception cref="IOException">The storage failed: the node must stop.</exception>
     public void Set(string name, FileMark? mark)
     {

@@ -7,7 +7,7 @@ internal sealed class MemoryReservation : IDisposable
 
     internal MemoryReservation(MemoryBudget budget, string? share) => (_budget, Share) = (budget, share);
 
-    /// <summary>The client that it counts for; see <see cref="Commands.SharedLimit.ShareOf"/>.</summary>
+    /// <summary>The client that the reservation is charged to; see <see cref="Commands.SharedLimit.ShareOf"/>.</summary>
     public string? Share { get; }
 
     /// <summary>The reserved bytes.</summary>
@@ -37,7 +37,7 @@ internal sealed class MemoryReservation : IDisposable
 
     public void Dispose() => Shrink(Bytes);
 
-    /// <summary>Without this, a single large value would be a token's first reservation, and could take the whole budget.</summary>
+    /// <summary>Limits a token to half the budget per step. Otherwise its first reservation could take the whole budget.</summary>
     private bool IsWithinHalf(long moreBytes) => Share is null || moreBytes <= (BytesMax / 2) + _budget.FreeBytes;
 
     private bool TryResize(long bytes, long spare)

@@ -9,13 +9,13 @@ namespace DistDb.Node.Database;
 
 /// <summary>Why a node has no file of a database.</summary>
 /// <param name="Reason">What was wrong with the file, as a sentence.</param>
-/// <param name="QuarantineFolder">Where it is now; null if there was none.</param>
+/// <param name="QuarantineFolder">The directory to which the file was moved; null if there was no file.</param>
 internal sealed record MissingFile(string Reason, string? QuarantineFolder)
 {
-    /// <summary>Whether nothing was wrong with it, but this node has skipped entries that change it, or never had it.</summary>
+    /// <summary>Whether the file was intact, but this node has skipped entries that change it, or never had the file.</summary>
     public bool IsOutdated { get; init; }
 
-    /// <summary>Whether nothing was wrong with it, but this node lacked the staged file of its restore.</summary>
+    /// <summary>Whether the file was intact, but this node lacked the staged file for a restore of the database.</summary>
     public bool HasMissedRestore { get; init; }
 }
 
@@ -48,7 +48,7 @@ internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList lis
     /// <summary>Whether a database has no file because this node is catching up.</summary>
     public bool IsAwaited(string name) => Directory.Exists(OutdatedFolder) && !File.Exists(databases.PathOf(name));
 
-    /// <summary>Whether a database is missing. It still is while its copy is being installed.</summary>
+    /// <summary>Whether a database is missing. It still counts as missing while its copy is being installed.</summary>
     public bool Contains(string name) => list.Missing.ContainsKey(name);
 
     /// <summary>Whether the entries of a database are skipped.</summary>
@@ -85,7 +85,7 @@ internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList lis
         }
     }
 
-    /// <summary>Notes on disk that databases without a file are outdated, until none is left.</summary>
+    /// <summary>Records on disk that databases without a file are outdated, not damaged, until all copies have arrived.</summary>
     /// <exception cref="IOException">It failed.</exception>
     public void Expect()
     {
@@ -142,7 +142,7 @@ internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList lis
         {
             _installing = name;
 
-            // If the file were closed meanwhile, it would be too old to be opened again.
+            // Keep a lease, because if the file were closed while it catches up, it would be too old to be opened again.
             using var lease = databases.ReplaceAndLease(name, closedFile);
             if (isInstalled = lease.AppliedIndex >= list.CreationOf(name) && tryCatchUp())
             {

@@ -97,7 +97,7 @@ internal sealed class ReaderThreads(int countMax, int ownMax)
                 _running.Remove(share);
             }
 
-            // Only shares that have a thread are skipped, so this takes few steps, however many wait.
+            // Only shares that already have a thread are skipped, so this loop is short, no matter how many reads are waiting.
             var line = _turns.First;
             while (line is not null && _count < countMax)
             {

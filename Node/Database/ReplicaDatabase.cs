@@ -26,7 +26,7 @@ internal sealed class ReplicaDatabase : IDisposable
     /// <summary>Thread safe.</summary>
     public ReadPool Readers { get; }
 
-    /// <summary>Whether it was closed, usually because it was dropped. Then errors of queries say nothing about the current file.</summary>
+    /// <summary>Whether the database was closed, usually by a drop. If so, query errors do not mean that the file is damaged.</summary>
     public bool IsDisposed => Volatile.Read(ref _isDisposed);
 
     /// <summary>The number of its <see cref="DatabaseLease"/>s.</summary>

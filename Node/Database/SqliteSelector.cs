@@ -37,7 +37,7 @@ internal sealed class SqliteSelector(DatabaseCache databases, DatabaseList list)
     public void NoteRecorded(string fingerprint) => NeedsOtherLibrary = fingerprint != databases.Options.Library.Fingerprint;
 
     /// <summary>Selects the library that the files need. They must be closed.</summary>
-    /// <exception cref="StorageFailedException">This node does not have it.</exception>
+    /// <exception cref="StorageFailedException">This node does not have the library.</exception>
     public void Select()
     {
         NeedsOtherLibrary = false;
@@ -45,7 +45,7 @@ internal sealed class SqliteSelector(DatabaseCache databases, DatabaseList list)
     }
 
     /// <summary>The library to which an entry changes.</summary>
-    /// <exception cref="StorageFailedException">This node does not have it.</exception>
+    /// <exception cref="StorageFailedException">This node does not have the library.</exception>
     public SqliteLibrary Find(UseSqliteOperation operation, long entry) =>
         SqliteLibrary.Find(operation.Fingerprint) ?? throw Missing($"SQLite {operation.Version} since entry {entry}");
 

@@ -149,7 +149,7 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
     /// <summary>Sets the time limit for the next statements together, from now on.</summary>
     /// <param name="limit">The time, or <see cref="Timeout.InfiniteTimeSpan"/>.</param>
     /// <param name="cancellation">Ends the time early.</param>
-    /// <param name="bounds">The memory and stack for each of them; null for no limits.</param>
+    /// <param name="bounds">The memory and stack limits for each statement; null for no limits.</param>
     /// <param name="isOfClient">Whether they run for a client; see <see cref="OfClient"/>.</param>
     public void Set(TimeSpan limit, CancellationToken cancellation, DatabaseOptions? bounds = null, bool isOfClient = false)
     {
@@ -182,7 +182,7 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
         Arm();
     }
 
-    /// <summary>Gives the next statement its own memory.</summary>
+    /// <summary>Resets the counters, so that the next statement gets a full memory allowance.</summary>
     public void BeginStatement() => (_usedBytes, _temporaryBytes, _journalBytes, _exhausted) = (0, 0, 0, Resource.None);
 
     /// <summary>Applies the limits to the calling thread, which is about to call SQLite.</summary>
@@ -196,7 +196,7 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
 
     public void Disarm() => (_isArmed, _current) = (false, null);
 
-    /// <summary>Counts memory that SQLite is about to allocate. False if the statement may not have it.</summary>
+    /// <summary>Counts memory that SQLite is about to allocate. Returns false if the allocation must be refused.</summary>
     public bool TryAllocate(long bytes)
     {
         byte here;
@@ -217,7 +217,7 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
         return false;
     }
 
-    /// <summary>Counts a change of a temporary file. False if the statement may not have it: all tenants share the disk.</summary>
+    /// <summary>Counts a size change of a temporary file. Returns false over the limit, because all tenants share the disk.</summary>
     /// <param name="bytes">The bytes by which it grows; negative if it shrinks.</param>
     /// <param name="fileBytes">Its new size. Temporary tables grow over all statements of a transaction.</param>
     public bool TryResizeTemporary(long bytes, long fileBytes)

@@ -5,8 +5,8 @@ using DistDb.Node.Disk;
 namespace DistDb.Node.Database;
 
 /// <summary>
-/// SQLite reports an error of the disk, the memory or the database file. This says nothing about the current statement, so the node must
-/// stop instead of treating the statement as done or failed. The exception is <see cref="IsDiskFull"/>.
+/// SQLite has reported an error of the disk, the memory or the database file. The outcome of the current statement is unknown, so the node
+/// must stop instead of treating the statement as done or failed. The only exception to this rule is <see cref="IsDiskFull"/>.
 /// </summary>
 /// <param name="message">The message for operators, as sentences.</param>
 /// <param name="sqliteCode">SQLite's extended result code.</param>
@@ -21,7 +21,7 @@ internal sealed class StorageFailedException(
     DiskFullException? refusal = null
 ) : Exception(message, refusal)
 {
-    /// <summary>Creates the exception for something that had no room.</summary>
+    /// <summary>Creates the exception for an operation that ran out of disk space.</summary>
     /// <param name="refusal">The cause.</param>
     /// <param name="what">What has failed, as a sentence.</param>
     public StorageFailedException(DiskFullException refusal, string what)

@@ -53,7 +53,7 @@ internal sealed class TentativeDatabase : IDisposable
     /// <param name="write">The write, with the time in its <see cref="WriteCommand.Offline"/>.</param>
     /// <param name="limit">Its time limit.</param>
     /// <param name="keep">
-    /// Called if it has succeeded. Rowids that are not keys are left out of its results, because they may change.
+    /// Called if the write has succeeded. Rowids that are not keys are left out of the results, because they may change.
     /// </param>
     /// <exception cref="StorageFailedException">The storage failed; the copy cannot be used.</exception>
     public WriteOutcome Execute(WriteCommand write, TimeSpan limit, Func<WriteOutcome.Succeeded, bool> keep, CancellationToken interruption)
@@ -127,7 +127,7 @@ internal sealed class TentativeDatabase : IDisposable
                 }
             )
             {
-                // Without this write, the copy would silently lack rows that a client was told of.
+                // Without this write, the copy would silently lack rows that were confirmed to a client.
                 throw new IOException(failure.Detail);
             }
 
@@ -143,7 +143,7 @@ internal sealed class TentativeDatabase : IDisposable
         return true;
     }
 
-    /// <summary>Its writes were counted when they were executed.</summary>
+    /// <summary>Commits without a check for disk space, because the writes were counted when they were executed.</summary>
     private void Commit()
     {
         using var scope = new DiskScope(DiskUse.Essential);

@@ -1,9 +1,8 @@
 namespace DistDb.Node.Database;
 
 /// <summary>
-/// Reads a table with any number of result columns. SQLite allows as many in a result as in a table, so a query that adds the rowid or the
-/// key to a row
-/// can exceed the limit. The columns are then spread over several statements that scan the same table in step.
+/// Reads a table with any number of result columns. SQLite has the same column limit for results and tables, so a query that adds the rowid
+/// or key can exceed it. The columns are then spread over several statements that scan the table in lockstep.
 /// </summary>
 internal sealed class WideQuery : IDisposable
 {

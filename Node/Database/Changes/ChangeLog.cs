@@ -72,7 +72,7 @@ internal sealed class ChangeLog : IDisposable
         _renumber = connection.CreateInternal("UPDATE _distdb_changes SET id = id - ?1 + ?2 WHERE id >= ?1");
     }
 
-    /// <summary>Set by entries with changes for clients that follow them. The owner resets it for each commit.</summary>
+    /// <summary>Set by entries with changes for subscribers. The owner resets it for each commit.</summary>
     public bool HasChanges { get; set; }
 
     /// <summary>Begins an entry.</summary>
@@ -232,7 +232,7 @@ internal sealed class ChangeLog : IDisposable
         _drop.Bind(1, id).Run();
         if (sum == _sum)
         {
-            // After a restart, the sum could not be determined, but it must be the same on all replicas.
+            // No piece is left, so a restarted node could not recover the sum. Reset it, because it must be equal on all replicas.
             (_sum, sum) = (0, 0);
         }
 

@@ -196,7 +196,7 @@ internal sealed class ChangedTable
         /// <summary>Its number in SQLite's hook, which counts virtual generated columns too.</summary>
         public int Position { get; init; }
 
-        /// <summary>Null if it has none, or if the table was read from stored changes.</summary>
+        /// <summary>The column's default; null if it has none, or if the table was read from stored changes.</summary>
         public ColumnDefault? Default { get; init; }
     }
 }

@@ -39,8 +39,8 @@ internal static class ChangedTableCache
     }
 
     /// <summary>
-    /// Returns all that the definitions depend on. Null if that is too much, or if there are virtual tables, because their modules decide
-    /// which tables belong to them.
+    /// Returns the part of the schema that the definitions depend on. Null if it is too large, or if there are virtual tables, because
+    /// their modules decide which tables belong to them.
     /// </summary>
     private static WireWriter? ReadSchema(Connection connection)
     {

@@ -19,7 +19,7 @@ internal sealed class PinnedDatabases(
     Action<PinnedDatabases> disposed
 ) : IDisposable
 {
-    /// <summary>If lanes have had to open this many databases during a copy, they copy the next small ones themselves.</summary>
+    /// <summary>Once this many databases are open during a copy, lanes copy further small databases instead of opening them.</summary>
     public const int OpenMax = 32;
 
     /// <summary>
@@ -42,7 +42,7 @@ internal sealed class PinnedDatabases(
     private long _timeMs;
     private readonly Dictionary<string, OpenDatabase> _open = [];
 
-    // Failures in a lane, which must not stop it. The reader gets them.
+    // Errors that occurred on a lane's thread. They must not stop the lane, so they are thrown to the reader.
     private readonly Dictionary<string, ExceptionDispatchInfo> _failures = [];
     private Func<string, string>? _pathOfCopy;
     private bool _isDisposed;
@@ -65,7 +65,7 @@ internal sealed class PinnedDatabases(
     /// <summary>The databases that were stopped before <see cref="Index"/>. Their content and positions must not be used.</summary>
     public HashSet<string> Unreached { get; set; } = [];
 
-    /// <summary>Whether its owner only waits for a peer, which may be dead. A write-ahead log that grows too large then ends it.</summary>
+    /// <summary>Whether the owner is only waiting for a peer, which may be dead. If so, an oversized WAL ends the snapshot.</summary>
     public bool IsIdle { get; set; }
 
     /// <summary>Makes it readable. Call it when the lanes of its databases have applied all entries up to <see cref="Index"/>.</summary>
@@ -212,7 +212,7 @@ internal sealed class PinnedDatabases(
     public static bool IsOfStorage(Exception e) =>
         e is StorageFailedException or DatabaseTamperedException or IOException or UnauthorizedAccessException;
 
-    /// <summary>Keeps the content of a database, which the calling thread creates, changes or deletes next.</summary>
+    /// <summary>Preserves the content of a database before the calling thread creates, changes or deletes it.</summary>
     public void Preserve(string name)
     {
         if (!includes(name))

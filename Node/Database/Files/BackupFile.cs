@@ -71,7 +71,7 @@ internal static class BackupFile
         }
     }
 
-    /// <summary>Replaces the description of a backup with that of a later entry, up to which its database has not changed.</summary>
+    /// <summary>Updates a backup's description to a later entry, up to which its database has not changed.</summary>
     /// <exception cref="IOException">The file could not be written.</exception>
     /// <exception cref="InvalidDataException">SQLite cannot read it.</exception>
     public static void Advance(string path, BackupDescription description)
@@ -187,7 +187,7 @@ internal sealed record BackupDescription(
     /// <summary>The checksum of the last write in the log up to <see cref="Index"/>, which identifies that log; null if unknown.</summary>
     public long? LastWrite { get; init; }
 
-    /// <summary>The timeline of <see cref="Index"/>; null if the backup names none.</summary>
+    /// <summary>The timeline of <see cref="Index"/>; null if the backup does not record one.</summary>
     [JsonIgnore]
     public Timeline? Timeline => TimelineId is { } id ? new(id, Branch) : null;
 

@@ -3,7 +3,7 @@ using System.Globalization;
 namespace DistDb.Node.Database.Files;
 
 /// <summary>
-/// Records the log entry up to which all databases of a directory are on disk. A start applies the log from there.
+/// Records the log entry up to which all databases of a directory are on disk. At startup, the log is replayed from there.
 /// <code>
 /// index time       the first line
 /// position name    a line for each database

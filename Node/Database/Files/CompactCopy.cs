@@ -61,10 +61,10 @@ internal static class CompactCopy
         catch (SqliteException e)
             when (mayKeepPages && e.SqliteErrorCode is SqliteErrors.Error or SqliteErrors.TooBig or SQLitePCL.raw.SQLITE_CONSTRAINT)
         {
-            // Neither damage nor a failure of the disk.
+            // This is neither damage nor a disk failure, so fall back to the original file.
         }
 
-        // Free pages may have deleted rows. Each step removes one, and SqliteCommand could stop after the first.
+        // Free pages may contain deleted rows. Each step frees one page, and SqliteCommand could stop after the first step.
         SqliteException.ThrowExceptionForRC(
             SQLitePCL.raw.sqlite3_exec(connection.Handle, "PRAGMA main.incremental_vacuum"),
             connection.Handle

@@ -170,7 +170,7 @@ internal static class DatabaseFile
         }
         catch (IOException e) when (e is FileNotFoundException or DirectoryNotFoundException)
         {
-            // The database was closed, replaced or dropped, each of which is on disk. Its lane notices if another program deleted it.
+            // The database was closed, replaced or dropped, which is already durable. Its lane notices if another program deleted it.
         }
     }
 

@@ -76,7 +76,7 @@ internal sealed class DatabaseSurvey(
             }
         }
 
-        // The checkpoint was lost. The log is truncated only up to a checkpoint, so files that are not older than the log have passed one.
+        // The checkpoint file was lost. The log is only truncated up to a checkpoint, so files not older than the log have passed one.
         if (
             checkpoint is { Index: 0, Positions.Count: 0 }
             && list.Names.Except(list.Missing.Keys).Any(name => list.PositionOf(name) >= baseIndex)

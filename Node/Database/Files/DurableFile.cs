@@ -15,7 +15,7 @@ internal static class DurableFile
         FileSync.Sync(handle, path);
     }
 
-    /// <summary>Adds a text to a file. It is on disk when this returns; a crash may leave a part of it. It waits for room.</summary>
+    /// <summary>Appends text and syncs the file. A crash may leave part of the text. Waits if the disk is full.</summary>
     /// <exception cref="IOException">It cannot be written.</exception>
     public static void Append(string path, string text)
     {
@@ -25,7 +25,7 @@ internal static class DurableFile
         FileSync.Sync(handle, path);
     }
 
-    /// <summary>Writes or replaces a file atomically. File and name are on disk when this returns. It waits for room.</summary>
+    /// <summary>Writes or replaces a file atomically, and syncs the file and its directory. Waits if the disk is full.</summary>
     /// <exception cref="IOException">It cannot be written.</exception>
     public static void Write(string path, string text)
     {

@@ -5,8 +5,8 @@ using SQLitePCL;
 namespace DistDb.Node.Database.Files;
 
 /// <summary>
-/// Limits the time and memory of optional work on the backup of a database. Its owner decides what that work costs: a generated column that
-/// takes 0.2 s for each row makes an integrity check last for hours, while other databases wait for their backup or restore.
+/// Limits the time and memory of optional work on a backup. The tenant's schema decides what that work costs: a generated column that takes
+/// 0.2 s per row makes an integrity check last for hours, while other databases wait for their backup or restore.
 /// </summary>
 internal sealed class FileBudget : IDisposable
 {

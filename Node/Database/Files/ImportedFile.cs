@@ -226,7 +226,7 @@ internal sealed class ImportedFile
     /// <exception cref="DiskFullException">It does not fit.</exception>
     public static void RequireRoom(string folder, long byteCount, long arrivedCount)
     {
-        // It exists twice at any time: first with its rewritten copy, then as a staging database and a draft. Its latest pieces are also
+        // The file always exists twice: first with its rewritten copy, then as a staging database and a draft. Its latest pieces are also
         // in the log.
         var disk = DiskAccount.Of(folder);
         disk.Require((2 * Math.Min(byteCount, long.MaxValue / 4)) + Math.Min(byteCount, 2 * disk.Room.ReserveBytes) - arrivedCount);
@@ -242,7 +242,7 @@ internal sealed class ImportedFile
             PlainSqlite.Run(connection, "PRAGMA locking_mode = EXCLUSIVE");
             PlainSqlite.Run(connection, "PRAGMA ignore_check_constraints = ON");
 
-            // No crash leaves this file in use. The check of an index looks up each row, which is slow with the default cache of 2 MiB.
+            // No sync is needed, because the file is not used after a crash. Index checks are slow with the default cache of 2 MiB.
             PlainSqlite.Run(connection, "PRAGMA synchronous = OFF; PRAGMA cache_size = -32768");
             return connection;
         }
@@ -560,7 +560,7 @@ internal sealed class ImportedFile
         }
     }
 
-    /// <summary>Executes definitions as one write. Those of a backup that fail are left out, and stay unchanged in the file.</summary>
+    /// <summary>Executes definitions as one write. For a backup, failing definitions are skipped, and stay unchanged in the file.</summary>
     private Failure? RefusalOf(DatabaseWriter writer, List<Definition> schema, int ordinal, CancellationToken cancellationToken)
     {
         while (schema.Count > 0)

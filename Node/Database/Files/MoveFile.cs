@@ -80,8 +80,8 @@ internal sealed record MoveFile(BackupDescription Backup, Arrival Arrival, IRead
     }
 
     /// <summary>
-    /// Assigns the keys in a draft to the entry that loads it. Their own entries are in another log, and a client that repeats a write
-    /// waits for the index that it is told.
+    /// Assigns the idempotency keys in a draft to the entry that loads the draft. Their original entries are in another cluster's log, and
+    /// a client that repeats a write waits for the index that it receives.
     /// </summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public static void RenumberKeys(string draft, long index) =>

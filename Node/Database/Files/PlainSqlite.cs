@@ -86,7 +86,7 @@ internal static class PlainSqlite
         }
         catch (SqliteException e) when (e.SqliteErrorCode == SqliteErrors.Full)
         {
-            // Only this thread knows why.
+            // The reason for the refusal is stored per thread, so it must be taken here.
             throw (Exception?)DiskScope.TakeRefusal() ?? e;
         }
     }

@@ -20,7 +20,7 @@ internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList lis
 
         if (load.Template is not null && list.Names.Contains(load.Name))
         {
-            // The writer rejects it, unless its id shows that it has created this database.
+            // The writer rejects the operation, unless its idempotency key shows that it has already created this database.
             return null;
         }
 

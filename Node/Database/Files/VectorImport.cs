@@ -5,8 +5,8 @@ using Microsoft.Data.Sqlite;
 namespace DistDb.Node.Database.Files;
 
 /// <summary>
-/// Files with vector indexes. libSQL leaves such an index empty, which is damage for SQLite, and keeps a graph in other tables
-/// (findings/libsql-vector-index-is-empty.sh). Errors are those of <see cref="PlainSqlite"/>.
+/// Handles imported files with vector indexes. libSQL leaves such an index empty, which SQLite reports as damage, and keeps a graph in
+/// other tables (findings/libsql-vector-index-is-empty.sh). Errors are those of <see cref="PlainSqlite"/>.
 /// </summary>
 internal static class VectorImport
 {

@@ -12,7 +12,7 @@ internal static unsafe class Bm25Function
     private const double K1 = 1.2;
     private const double B = 0.75;
 
-    /// <summary>The weight of a phrase that is in half of the rows or more, for which the formula gives none.</summary>
+    /// <summary>The weight of a phrase that occurs in at least half of the rows, where the formula's result is not positive.</summary>
     private const double IdfMin = 1e-6;
 
     private const int AllColumns = -1;
@@ -125,7 +125,7 @@ internal static unsafe class Bm25Function
     private static void Free(nint statistics) => GCHandle.FromIntPtr(statistics).Free();
 
     /// <summary>What all rows of a query share.</summary>
-    /// <param name="AverageLength">Tokens in a row.</param>
+    /// <param name="AverageLength">The average number of tokens per row.</param>
     /// <param name="Idf">The inverse document frequency of each phrase.</param>
     /// <param name="Frequencies">A buffer for the weighted hits of each phrase in the current row.</param>
     private sealed record Statistics(double AverageLength, double[] Idf, double[] Frequencies);

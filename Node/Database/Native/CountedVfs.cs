@@ -38,7 +38,7 @@ internal static unsafe class CountedVfs
     private const int FileHeaderBytes = 100;
     private const int FrameHeaderBytes = 24;
 
-    /// <summary>SQLite looks for the zeros that surround the names which it makes itself.</summary>
+    /// <summary>SQLite expects zero bytes around a file name, as in the names that it creates itself.</summary>
     private const int NamePaddingBytes = 8;
 
     /// <summary>Opening a file reports no reason. If it fails with less free space than this, the disk is taken to be full.</summary>
@@ -52,13 +52,13 @@ internal static unsafe class CountedVfs
     /// <param name="sqlite">The library.</param>
     /// <param name="disk">The file's account.</param>
     /// <param name="forWrites">Whether the connection executes log entries. Then it has the <see cref="EntryTimeVfs"/>'s clock.</param>
-    /// <param name="syncsEarly">Whether its databases are synced while they grow, so that they never hold up a sync of the log.</param>
+    /// <param name="syncsEarly">Whether database files are synced while they grow, so that they never delay a sync of the Raft log.</param>
     public static string NameOf(Sqlite3 sqlite, DiskAccount disk, bool forWrites = false, bool syncsEarly = true) =>
         _names
             .GetOrAdd((sqlite, disk, forWrites, syncsEarly), key => new(() => Register(key.Item1, key.Item2, key.Item3, key.Item4)))
             .Value;
 
-    /// <summary>Why the calling thread's last call of SQLite had no room; null if it has failed for another reason.</summary>
+    /// <summary>Why the calling thread's last SQLite call ran out of disk space; null if it failed for another reason.</summary>
     /// <param name="code">The extended result code of that call.</param>
     public static DiskFullException? TakeRefusal(int code) =>
         code is Full or CannotOpen or CannotOpenIndex or CannotEnlargeIndex ? DiskScope.TakeRefusal() : null;
@@ -89,8 +89,8 @@ internal static unsafe class CountedVfs
         (*(FileState**)file)->HadWrongChecksum && Interlocked.Exchange(ref (*(FileState**)file)->HadWrongChecksum, false);
 
     /// <summary>
-    /// Whether the path of a file from <see cref="FileOf"/> now leads to another one. Unlike <c>sqlite3_file_control</c>, this does not use
-    /// the connection, so any thread may ask.
+    /// Whether the path of a file from <see cref="FileOf"/> now refers to a different file. Unlike <c>sqlite3_file_control</c>, this does
+    /// not use the connection, so any thread may call it.
     /// </summary>
     public static bool HasMoved(nint file)
     {
@@ -144,7 +144,7 @@ internal static unsafe class CountedVfs
         return code == Sqlite3.Ok ? name : throw new InvalidOperationException($"SQLite did not register a file system (code {code}).");
     }
 
-    // An sqlite3_file begins with the address of its methods. Here they are the start of its state, which follows the original's fields.
+    // An sqlite3_file begins with a pointer to its methods. Here it points to our FileState, which follows the original VFS's fields.
     [UnmanagedCallersOnly]
     private static int Open(Vfs* vfs, byte* name, FileState** file, int flags, int* outFlags)
     {
@@ -202,7 +202,7 @@ internal static unsafe class CountedVfs
         return code;
     }
 
-    /// <summary>SQLite waits for another connection's lock. The runtime's waits have whole milliseconds.</summary>
+    /// <summary>Called while SQLite waits for another connection's lock. The runtime can only sleep for whole milliseconds.</summary>
     [UnmanagedCallersOnly]
     private static int Sleep(Vfs* vfs, int microseconds)
     {
@@ -229,7 +229,7 @@ internal static unsafe class CountedVfs
         return name;
     }
 
-    /// <summary>Even a read needs a little space if its database is closed, so every use gets some ballast for this.</summary>
+    /// <summary>Even a read needs a little disk space to open a closed database, so any caller may release ballast for that.</summary>
     private static bool TryFindRoomToOpen(DiskAccount disk) =>
         disk.Measure().FreeBytes < OpenBytesMax && (disk.TryShedBallast(isEssential: false) || DiskScope.Current.TryFindRoom(disk));
 
@@ -273,7 +273,7 @@ internal static unsafe class CountedVfs
             return code;
         }
 
-        // A writer also reads the place of a page that it has added and then moved, which it has never written.
+        // A writer may read a page that it added and then moved, so that it was never written at this offset.
         var isUnwritten = code == ShortRead && !state->IsWal && offset >= state->Meter?.CommittedBytes;
         return isUnwritten || PageChecksum.IsValid(bytes, state->IsWal ? null : PageChecksum.NumberAt(offset))
             ? code
@@ -281,7 +281,7 @@ internal static unsafe class CountedVfs
     }
 
     /// <summary>
-    /// Whether page 1 has a checksum although the header declares none. Otherwise one damaged byte of the header would end all checks.
+    /// Whether page 1 has a checksum although the header declares none. Otherwise one damaged header byte would disable all checks.
     /// </summary>
     private static bool HasLostDeclaration(FileState** file)
     {
@@ -291,8 +291,8 @@ internal static unsafe class CountedVfs
     }
 
     /// <summary>
-    /// Makes a frame with a wrong checksum look like the end of the write-ahead log, to the recovery that reads whole frames. A power
-    /// failure can tear off just the page's checksum, which SQLite's own checksum does not cover. That is a lost write, and not damage.
+    /// Makes a frame with a wrong checksum look like the end of the WAL to SQLite's recovery, which reads whole frames. A power failure can
+    /// lose just the page's checksum, which SQLite's own checksum does not cover. That is an incomplete write, not damage.
     /// </summary>
     private static void EndLogAtDamage(Span<byte> frame)
     {
@@ -371,7 +371,7 @@ internal static unsafe class CountedVfs
         var state = *file;
         if (state->IsWal && state->Database->HadWrongChecksum)
         {
-            // SQLite has ignored the error, which has nevertheless rolled its transaction back. This statement would commit by itself.
+            // SQLite ignored a checksum error that rolled back its transaction, so this statement would now commit on its own.
             return WrongChecksum;
         }
 

@@ -20,7 +20,7 @@ internal static unsafe class ExtensionLoader
 
     private static readonly ConcurrentDictionary<string, nint> _entryPoints = [];
 
-    // For each library. The delegate is kept, because the table points to it.
+    // The function table of each library. The delegate is kept alive, because the table points to it.
     private static readonly ConcurrentDictionary<Sqlite3, Lazy<(nint Table, BlobWrite Write)>> _functions = [];
 
     [ThreadStatic]
@@ -30,7 +30,7 @@ internal static unsafe class ExtensionLoader
 
     /// <summary>
     /// While an extension calls <c>sqlite3_blob_write</c> on this thread, a hash of the bytes and their offset; otherwise 0. SQLite's hook
-    /// does not show them, and reading the row afterwards would take milliseconds: sqlite-vec keeps 1,024 vectors in one.
+    /// does not report the bytes, and reading the row afterwards would take milliseconds: sqlite-vec keeps 1,024 vectors per row.
     /// </summary>
     [field: ThreadStatic]
     public static ulong BlobWriteHash { get; private set; }
@@ -63,7 +63,7 @@ internal static unsafe class ExtensionLoader
 
     private static (nint Table, BlobWrite Write) CopyFunctions(Sqlite3 sqlite)
     {
-        // SQLite shows its functions only to an extension.
+        // SQLite passes its function table only to extensions, so register a dummy extension to receive it.
         _ = sqlite.sqlite3_auto_extension(&Receive);
         _ = sqlite.Open(":memory:", out var database, Sqlite3.OpenReadWrite);
         _ = sqlite.sqlite3_close_v2(database);

@@ -33,7 +33,7 @@ internal sealed unsafe class Fts5
     [field: ThreadStatic]
     public static bool HasShownReadCount { get; set; }
 
-    /// <summary>Finds it in a connection that has not used a full-text table yet; null if its library lacks FTS5.</summary>
+    /// <summary>Finds the FTS5 state of a connection that has not used a full-text table yet; null if the library lacks FTS5.</summary>
     /// <exception cref="StorageFailedException">SQLite has no memory.</exception>
     public static Fts5? Of(Connection connection)
     {
@@ -58,7 +58,7 @@ internal sealed unsafe class Fts5
     public int CreateFunction(byte* name, nint context, void* function) => _api->CreateFunction(_api, name, context, function, 0);
 
     /// <summary>
-    /// Numbers the next cursors from 1; no statement may be running. The column that has the table's name returns this number, so
+    /// Restarts the cursor ids at 1; no statement may be running. The hidden column named after the table returns the cursor id, so
     /// <c>INSERT INTO t SELECT notes FROM notes</c> would store how many searches this connection has seen. The authorizer cannot refuse
     /// that column, because <c>MATCH</c> and <c>bm25()</c> read it too.
     /// </summary>

@@ -86,7 +86,7 @@ internal static unsafe class RegexpFunction
     private static bool IsMatch(ReadOnlySpan<byte> pattern, ReadOnlySpan<byte> text, TimeSpan timeMax)
     {
         // UTF-16 never needs more characters than UTF-8 needs bytes.
-        // The pool would keep a larger buffer for each thread.
+        // Larger buffers are not pooled, because the pool would keep one for each thread.
         const int PooledLengthMax = 128 * 1024;
         var length = Math.Max(pattern.Length, text.Length);
         var buffer = length > PooledLengthMax ? GC.AllocateUninitializedArray<char>(length) : ArrayPool<char>.Shared.Rent(length);

@@ -24,7 +24,7 @@ internal static unsafe class SqlFunction
     private const int InternalError = 2;
 
     /// <summary>
-    /// The functions that SQLite calls. There is one for each library, because SQLite does not say which library calls. They are never
+    /// The delegates that SQLite calls. Each library has its own, because a callback cannot tell which library called it. They are never
     /// released.
     /// </summary>
     private static readonly ConcurrentDictionary<(Sqlite3 Sqlite, Implementation Function), NativeFunction> _functions = new();
@@ -123,8 +123,8 @@ internal static unsafe class SqlFunction
     }
 
     /// <summary>
-    /// Throws the exception of <see cref="FailWithBug"/>, if it caused this result code. As an ordinary SQL error, it would be a result on
-    /// which two followers could agree, and they would undo an acknowledged write.
+    /// Throws the exception from <see cref="FailWithBug"/> if it caused this result code. If the bug were treated as an ordinary SQL error,
+    /// two followers could agree on that result and undo an acknowledged write.
     /// </summary>
     public static void ThrowIfBug(int code)
     {

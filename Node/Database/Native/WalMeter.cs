@@ -4,8 +4,8 @@ using DistDb.Node.Disk;
 namespace DistDb.Node.Database.Native;
 
 /// <summary>
-/// Counts what one connection writes to a database and its write-ahead log. A new page costs twice: now in the log, and later in the
-/// database. The meter takes both at once, so that a checkpoint always has room. It learns the pages from the headers of the log's frames
+/// Counts what one connection writes to a database and its WAL. A new page needs disk space twice: now in the WAL, and later in the
+/// database. The meter charges both at once, so that a checkpoint always has room. It reads the page numbers from the WAL's frame headers
 /// (https://sqlite.org/fileformat.html#wal_file_format). Only the connection's thread may use it.
 /// </summary>
 internal sealed class WalMeter(DiskAccount disk)
@@ -20,14 +20,14 @@ internal sealed class WalMeter(DiskAccount disk)
     private long _committedBytes;
     private long _owedBytes;
 
-    // From the last frame header, until its page is written: the page's number, and the database's pages if the frame commits.
+    // From the last frame header, until its page is written: the page number and, for a commit frame, the database's page count.
     private (uint Page, uint PageCount) _frame;
 
-    // The open transaction: the end of what it has written to the log, and the bytes that it has taken from the disk.
+    // For the open transaction: the end offset of its writes to the WAL, and the disk space that it has been charged.
     private long _writtenEnd;
     private long _takenBytes;
 
-    // The sizes of the log and the database when it began; null if the connection does not report its transactions.
+    // The sizes of the WAL and the database when the transaction began; null if the connection does not report its transactions.
     private (long WalBytes, long CommittedBytes)? _begin;
     private bool _hasCommitted;
 
@@ -71,7 +71,7 @@ internal sealed class WalMeter(DiskAccount disk)
     /// <param name="bytes">The log's header, a frame's header, or a page.</param>
     /// <param name="offset">Their position.</param>
     /// <param name="newBytes">The bytes by which the log's file grows.</param>
-    /// <param name="scope">Pays for them.</param>
+    /// <param name="scope">The scope that is charged for the space.</param>
     public bool TryWriteWal(ReadOnlySpan<byte> bytes, long offset, long newBytes, DiskScope scope)
     {
         var (page, pageCount) = bytes.Length >= PageBytesMin ? _frame : default;

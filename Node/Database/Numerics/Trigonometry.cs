@@ -6,7 +6,7 @@ namespace DistDb.Node.Database.Numerics;
 /// <summary>Trigonometric functions in radians, with the guarantees of <see cref="Exponentials"/>.</summary>
 internal static class Trigonometry
 {
-    /// <summary>Bits of π/2 after the point. The largest double uses up 1,024, and the remainder can begin with 61 zeros.</summary>
+    /// <summary>Fraction bits of π/2. The largest double consumes 1,024 of them, and the remainder can begin with 61 zeros.</summary>
     private const int FractionBits = 1280;
 
     /// <summary>The bits of π/2 that follow those of <see cref="_halfPi"/>.</summary>

@@ -28,7 +28,7 @@ internal sealed class ReadPool : IDisposable
     private readonly CancellationTokenSource _dropped = new();
     private Func<bool>? _hasMoved;
 
-    // The timestamp from which a query checks the file again. That is once a millisecond, because it takes a system call.
+    // When a query next checks the file. It is checked only once a millisecond, because that takes a system call.
     private long _nextCheckAt;
     private volatile CancellationTokenSource _closing = new();
 

@@ -12,7 +12,7 @@ namespace DistDb.Node.Database.Reads;
 /// </summary>
 internal sealed class ReadSnapshot : IDisposable
 {
-    /// <summary>A transaction is short, and a database can have many.</summary>
+    /// <summary>Small, because a transaction is short, and a database can have many of them open.</summary>
     private const int StatementCacheSize = 8;
 
     private readonly Lock _lock = new();

@@ -56,7 +56,7 @@ internal sealed class RowCursor : IDisposable
     /// <summary>The threads for its batches, and its share of them.</summary>
     internal (ReaderThreads All, string Share) Threads { get; set; }
 
-    /// <summary>The connections of its pool that may exceed their time limit. The others must become free for new queries.</summary>
+    /// <summary>Limits the pool's connections that may exceed their time limit, so that the rest become free for new queries.</summary>
     internal SharedLimit? SlowReaders { get; set; }
 
     /// <summary>Waits until the caller may use its thread for <see cref="Next"/>. No thread is counted while the client reads.</summary>

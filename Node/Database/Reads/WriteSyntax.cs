@@ -4,7 +4,7 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Database.Reads;
 
 /// <summary>
-/// Recognizes writes by their text, without a connection. It decides only where a statement waits; SQLite decides what it is.
+/// Recognizes writes by their text, without a connection. This only decides where a statement waits; SQLite classifies it later.
 /// </summary>
 internal static class WriteSyntax
 {

@@ -84,7 +84,7 @@ internal sealed class ComputedContent(Connection connection)
             connection.EnforcesForeignKeys = foreignKeys;
         }
 
-        // No client may ever have compiled them.
+        // No client may have compiled these views and triggers before, so limits are needed.
         connection.Limit.Set(Timeout.InfiniteTimeSpan, stop, new());
         try
         {
@@ -144,7 +144,7 @@ internal sealed class ComputedContent(Connection connection)
         }
     }
 
-    /// <summary>The triggers for one event are compiled together, so the one with the error is not known.</summary>
+    /// <summary>The triggers for one event are compiled together, so it is unknown which of them has the error.</summary>
     private IEnumerable<string> FindBrokenObjects() =>
         _compiler
             .FindBroken(_schema, hasTime: _compiler.BeginNext)

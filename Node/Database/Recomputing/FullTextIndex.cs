@@ -54,7 +54,7 @@ internal sealed class FullTextIndex
         return error is null ? warning : NotRebuilt(error);
     }
 
-    /// <summary>The application fills these indexes itself, so a rebuild is not always right.</summary>
+    /// <summary>The application maintains indexes with external content itself, so a rebuild is not always correct.</summary>
     private string? RefreshExternal(string content)
     {
         // A view can take arbitrarily long, and return different rows on each replica.
@@ -85,7 +85,7 @@ internal sealed class FullTextIndex
             + "before indexing it, repopulate the index.";
     }
 
-    /// <summary>Whether an indexed column is generated, or has a real whose text was different with the former 15 digits.</summary>
+    /// <summary>Whether an indexed column is generated, or holds a REAL whose text differs from SQLite's former 15-digit format.</summary>
     private bool DependsOnVersion()
     {
         var columns = new SchemaCompiler(_connection).ColumnsOf(_table).Except(_unindexed, StringComparer.OrdinalIgnoreCase).ToList();

@@ -13,7 +13,7 @@ internal sealed class StoredValues(Connection connection, string table, List<str
 {
     private const string Copy = "temp._distdb_stored";
 
-    /// <summary>A primary key cannot be generated, so the rows keep their order. The plus keeps the copy from converting values.</summary>
+    /// <summary>Rows keep their order, because a primary key cannot be generated. The unary plus prevents type conversions.</summary>
     private string Query => $"SELECT {string.Join(", ", columns.Select((c, i) => $"+{SqlName.Quote(c)} AS c{i}"))} FROM {finder.Source}";
 
     /// <summary>Runs an update. If a value becomes NULL, it undoes the update and adds a violation. Other changes add a warning.</summary>

@@ -63,7 +63,7 @@ internal sealed class ViolationFinder(Connection connection, SchemaObject table)
     }
 
     /// <summary>Describes a failed REINDEX, with the rows that have the same entry.</summary>
-    /// <param name="sql">The statement that created it; null if it belongs to a constraint.</param>
+    /// <param name="sql">The statement that created the index; null if the index belongs to a constraint.</param>
     public string DescribeIndexFailure(string index, string? sql, string error)
     {
         var tokens = new SqlTokens(sql ?? "");
@@ -147,7 +147,7 @@ internal sealed class ViolationFinder(Connection connection, SchemaObject table)
     /// <summary>Lists the first rows that meet a condition, in parentheses after a space.</summary>
     public string ListRowsWhere(string condition) => ListRows(Select($"SELECT {Key} FROM {Source} WHERE {condition}").Rows);
 
-    /// <summary>A constraint with the current time, for example, only has to hold when a row is written. Indexes reject these.</summary>
+    /// <summary>A nondeterministic constraint only has to hold when a row is written. SQLite rejects such conditions in an index.</summary>
     private bool IsDeterministic(string condition) =>
         connection
             .FindCompileError($"CREATE INDEX main._distdb_probe ON {SqlName.Quote(table.Name)}(0) WHERE ({condition})")

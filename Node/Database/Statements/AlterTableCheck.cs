@@ -6,10 +6,8 @@ namespace DistDb.Node.Database.Statements;
 
 /// <summary>
 /// Keeps <c>ALTER TABLE</c> from changing what the rest of the schema does (docs/adr/0023). SQLite rewrites names in triggers, views,
-/// indexes and constraints, and
-/// sometimes rewrites too much: renaming the target of an upsert replaces <c>excluded</c> by the table's name, which still compiles. And it
-/// drops
-/// or adds columns although a trigger then fails with every write.
+/// indexes and constraints, and sometimes rewrites too much: renaming the target of an upsert replaces <c>excluded</c> by the table's name,
+/// which still compiles. SQLite also drops or adds columns even if that makes a trigger fail on every write.
 /// <para>Created before the statement runs, within the same transaction; <see cref="Finish"/> is called after it.</para>
 /// </summary>
 internal sealed class AlterTableCheck
@@ -311,9 +309,8 @@ internal sealed class AlterTableCheck
     }
 
     /// <summary>
-    /// Of the triggers for one event of a table, finds the one without which the event compiles. It drops triggers to find out; the caller
-    /// undoes the
-    /// whole statement.
+    /// Among the triggers for one event of a table, finds the trigger that keeps the event from compiling. It drops triggers to find out;
+    /// the caller undoes the whole statement.
     /// </summary>
     private SchemaObject FindCulprit(SchemaObject broken, List<SchemaObject> schema)
     {

@@ -55,13 +55,13 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     /// <summary>Set while internal statements run. They may do anything.</summary>
     public bool Bypass { get; set; }
 
-    /// <summary>Set while a query is compiled only to check it. Then no read of <c>sqlite_master</c> is SQLite's own.</summary>
+    /// <summary>Set while a query is compiled only for a check. Any read of <c>sqlite_master</c> then comes from the query.</summary>
     public bool IsCheckingQuery { get; set; }
 
     /// <summary>
-    /// Whether SQLite has begun to compile a client's schema statement since it has read the schema. That alone changes its copy, even if
-    /// the statement is invalid, refused or only explained: <c>CREATE INDEX</c> raises the estimate of the table's rows. This connection
-    /// would then join tables in a different order than the replicas (findings/sqlite-explain-changes-later-plans.sh).
+    /// Whether SQLite has begun to compile a client's schema statement since it last read the schema. Compiling alone changes the cached
+    /// schema, even if the statement is invalid, refused or only explained: <c>CREATE INDEX</c> raises the table's row estimate. This
+    /// connection would then join tables in a different order than the replicas (findings/sqlite-explain-changes-later-plans.sh).
     /// </summary>
     public bool HasSeenSchemaStatement { get; set; }
 
@@ -115,7 +115,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         {
             if (forWrites && explain == 1)
             {
-                // Its rows contain addresses and counters of this process, and all replicas would store them for a transaction's "id".
+                // EXPLAIN returns addresses and counters of this process, which all replicas would store under a transaction's "id".
                 Refusal ??= "EXPLAIN is not available in writes: its result may differ between replicas. Send it with command \"query\".";
             }
 

@@ -14,7 +14,7 @@ namespace DistDb.Node.Database.Statements;
 /// </summary>
 internal sealed unsafe class CounterFunctions(Connection connection) : IDisposable
 {
-    /// <summary>No row can have it (<see cref="Connection.ReservedRowidUsed"/>).</summary>
+    /// <summary>No row can have this rowid (<see cref="Connection.ReservedRowidUsed"/>).</summary>
     private const long RowidMarker = long.MaxValue;
 
     /// <summary>
@@ -82,7 +82,7 @@ internal sealed unsafe class CounterFunctions(Connection connection) : IDisposab
     }
 
     /// <summary>Must be called after each statement. Updates <see cref="Values"/> if it has written.</summary>
-    /// <param name="hasFailed">Whether it will be rolled back.</param>
+    /// <param name="hasFailed">Whether the statement will be rolled back.</param>
     public void EndWrite(StatementKind kind, bool hasFailed)
     {
         if (_before is not { } before)

@@ -134,7 +134,7 @@ internal sealed unsafe partial class OpenedTables(Connection connection)
                 continue;
             }
 
-            // A client chooses the number of these queries, and each is too short for SQLite to look at the time limit.
+            // The client controls the number of these queries, and each is too short for SQLite to check the time limit.
             if (code != Sqlite3.Ok || connection.Limit.IsReached)
             {
                 return code == Sqlite3.Ok ? SqliteErrors.Interrupt : code;

@@ -11,7 +11,7 @@ internal static unsafe class ParameterBinder
 {
     private const int StackBytes = 512;
 
-    /// <summary>The pool would keep a larger buffer for each thread.</summary>
+    /// <summary>Larger buffers are not pooled, because the pool would keep one for each thread.</summary>
     private const int PooledBytesMax = 256 * 1024;
 
     /// <summary>Binds all parameters.</summary>

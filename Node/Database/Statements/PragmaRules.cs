@@ -97,7 +97,7 @@ internal static class PragmaRules
                 sql = "SELECT 0 AS busy, 0 AS log, 0 AS checkpointed";
                 return null;
             case PragmaUse.Read when pragma is { Name: FreelistCount, Argument: null } && AwaitsVacuum(connection):
-                // The pages are returned after the transaction, so a loop that waits for 0 would never end.
+                // Free pages are released only after the transaction, so a loop that waits for 0 would never end.
                 sql = $"SELECT 0 AS {FreelistCount}";
                 return null;
             case PragmaUse.Maintain:

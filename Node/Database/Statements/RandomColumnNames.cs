@@ -27,7 +27,7 @@ internal static partial class RandomColumnNames
 
     /// <summary>Renames such columns in a table that has just been created.</summary>
     /// <param name="sql">The statement that has created it.</param>
-    /// <returns>Whether there were any. Then SQLite must read the schema again.</returns>
+    /// <returns>Whether any columns were renamed. If so, SQLite must reload the schema.</returns>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public static bool Replace(Connection connection, string table, bool isTemporary, string sql)
     {
@@ -48,7 +48,7 @@ internal static partial class RandomColumnNames
     /// Renames such columns in a result. All replicas may store it for an idempotency key. In addition, a view keeps its column names per
     /// connection, so a client's later write that used a random name would succeed only on this node.
     /// </summary>
-    /// <param name="sql">The statement that has just returned it.</param>
+    /// <param name="sql">The statement that returned the result.</param>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public static RowSet Replace(Connection connection, RowSet rows, string sql) =>
         MayBeAmong(rows.Columns) ? rows with { Columns = Renumber(connection, rows.Columns, sql) }
@@ -56,7 +56,7 @@ internal static partial class RandomColumnNames
         : rows;
 
     /// <summary>Returns a statement's names without random ones. A reader keeps them, because nothing stores its results.</summary>
-    /// <param name="newTable">The table that it has created, if the columns are those of that table.</param>
+    /// <param name="newTable">The table that the statement created, if the columns belong to that table.</param>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public static string[] Renumber(Connection connection, IReadOnlyList<string> columns, string sql, string? newTable = null)
     {
@@ -98,8 +98,8 @@ internal static partial class RandomColumnNames
     }
 
     /// <summary>
-    /// The random name of a view's column that a statement mentions, or one of its parameters refers to; otherwise null. A read can show
-    /// such a name to a client, and only this connection knows it.
+    /// Returns the random name of a view's column if a statement or one of its parameters refers to it; otherwise null. A read can show
+    /// such a name to a client, but the name exists only on this connection.
     /// </summary>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public static string? FindUsed(Connection connection, Statement statement)
@@ -143,11 +143,11 @@ internal static partial class RandomColumnNames
     }
 
     /// <summary>
-    /// Whether a result may have such names. The regular ones need not be there: a query can select one table of a join in parentheses.
+    /// Whether a result may have random names. It can lack the regular names, if it selects one table of a parenthesized join.
     /// </summary>
     private static bool MayBeAmong(IEnumerable<string> columns) => columns.Any(column => FindHighNumber(column) is not null);
 
-    /// <summary>The end of a name, such as <c>:80</c>, if that is a number beyond the regular ones; otherwise null.</summary>
+    /// <summary>The suffix of a name, such as <c>:80</c>, if its number is above SQLite's regular range; otherwise null.</summary>
     private static string? FindHighNumber(string column) =>
         column.LastIndexOf(':') is >= 0 and var colon
         && uint.TryParse(column.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var number)

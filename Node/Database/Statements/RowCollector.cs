@@ -20,7 +20,7 @@ internal sealed unsafe class RowCollector
     private readonly string?[] _types;
     private List<SqlValue[]> _rows = [];
 
-    // The most that the columns and rows have needed. The batches of a cursor use the same memory, one after the other.
+    // The peak memory of the columns and rows. A cursor's batches reuse the same reservation.
     private long _reservedBytes;
 
     /// <summary>Must be called after the statement's first step.</summary>

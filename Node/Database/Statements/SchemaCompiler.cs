@@ -29,7 +29,7 @@ internal sealed class SchemaCompiler(Connection connection)
         };
     }
 
-    /// <summary>Finds views that cannot be read, and triggers with which their event fails.</summary>
+    /// <summary>Finds views that cannot be read, and triggers whose event does not compile.</summary>
     /// <param name="schema">The objects to check.</param>
     /// <param name="hasTime">Called before each statement is compiled; false ends the search.</param>
     public IEnumerable<(SchemaObject Object, string Reason)> FindBroken(List<SchemaObject> schema, Func<bool> hasTime)

@@ -8,8 +8,8 @@ namespace DistDb.Node.Database.Statements;
 /// A virtual table with the rows of <c>sqlite_master</c>, without the internal tables. Unlike a view or a subquery it has rowids, which
 /// some tools sort by. See <see cref="SchemaListing"/>.
 /// <para>
-/// Rowids and root pages are numbered without gaps. The stored ones depend on the internal tables, which backups lack, so a write that
-/// reads them would have a different result in a restore.
+/// Rowids and root pages are numbered without gaps. The stored numbers depend on the internal tables, which backups lack, so a write that
+/// read them would have a different result during a restore.
 /// </para>
 /// </summary>
 internal static unsafe class SchemaTable

@@ -82,7 +82,7 @@ internal static class SqliteErrors
             Interrupt
         );
 
-    /// <summary>The error for a write whose cached data a full-text index cannot store.</summary>
+    /// <summary>The error for a write whose buffered data cannot be stored in a full-text index.</summary>
     /// <param name="message">SQLite's message.</param>
     public static Failure DamagedFullText(string message) =>
         new(

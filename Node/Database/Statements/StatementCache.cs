@@ -20,7 +20,7 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
     /// <summary>Statements that are larger than this when compiled, because of their views and triggers, are not cached either.</summary>
     private const int CachedBytesMax = 512 * 1024;
 
-    /// <summary>The cache holds fewer statements if they are larger than this on average. Most need a fifth of it.</summary>
+    /// <summary>The cache holds fewer statements if their average size exceeds this. Most statements need a fifth of it.</summary>
     private const int AverageBytesMax = 16 * 1024;
 
     private readonly Dictionary<string, LinkedListNode<(string Sql, PreparedStatement Statement, long Bytes)>> _bySql = new(

@@ -20,7 +20,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
     /// <summary>Counts the rows that <see cref="Run"/> collects, until it returns; or null.</summary>
     public MemoryReservation? ResultMemory { get; set; }
 
-    /// <summary>The bytes of a query's row at which its values are no longer read, because the caller rejects it.</summary>
+    /// <summary>The row size in bytes beyond which a query's values are not read, because the caller rejects such a row.</summary>
     public long RowBytesMax { get; init; } = long.MaxValue;
 
     /// <summary>The rows that the last statement has scanned without an index so far.</summary>

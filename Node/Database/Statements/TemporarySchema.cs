@@ -17,8 +17,8 @@ internal static class TemporarySchema
     private const string Sequences = "sqlite_sequence";
 
     /// <summary>
-    /// After the transaction, a client that still used such a name would change the ordinary table. The other names are used by internal
-    /// statements.
+    /// Finds temporary names that are not allowed. If one hid an ordinary table, a client that still used it after the transaction would
+    /// change that table. The other names are used by internal statements.
     /// </summary>
     private const string FindHidingName = $"""
         SELECT name FROM sqlite_temp_master WHERE name NOT LIKE 'sqlite\_%' ESCAPE '\' AND (
@@ -66,7 +66,7 @@ internal static class TemporarySchema
             connection.EnforcesForeignKeys = hasForeignKeys;
         }
 
-        // AUTOINCREMENT leaves this table, which would hide the ordinary one. SQLite drops it only under another name.
+        // AUTOINCREMENT leaves its sequence table behind, hiding the one in "main". SQLite can drop it only after a rename.
         if (connection.ReadTexts(List).Count > 0)
         {
             connection.EditSchema("UPDATE sqlite_temp_master SET name = 't', tbl_name = 't', sql = 'CREATE TABLE t(name, seq)'");

@@ -27,7 +27,7 @@ internal sealed class TransactionSettings(Connection connection, StatementCache 
     public static bool IsChange(Pragma? pragma) =>
         pragma is { Argument: not null } && KnownPragmas.UseOf(pragma.Name) == PragmaUse.Transaction;
 
-    /// <summary>Finds a changed setting that no later statement of the transaction can be affected by.</summary>
+    /// <summary>Finds a change of a setting that cannot affect any later statement of the transaction.</summary>
     public static (int Position, Pragma Change)? FindUnused(IReadOnlyList<Statement> statements)
     {
         for (var i = statements.Count - 1; i >= 0 && Pragma.Parse(statements[i].Sql) is { } pragma && IsChange(pragma); i--)

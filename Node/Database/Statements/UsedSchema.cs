@@ -163,14 +163,14 @@ internal sealed class UsedSchema
         static ulong Hash(string text) => BinaryPrimitives.ReadUInt64LittleEndian(SHA256.HashData(Encoding.UTF8.GetBytes(text)));
     }
 
-    /// <summary>The position shows if two columns have exchanged their names.</summary>
+    /// <summary>Includes the column's position, which reveals if two columns have swapped names.</summary>
     private string DescribeColumn(string table, Column column) =>
         Fold(
             FormattableString.Invariant($"{column.Position} {SqlName.Quote(column.Name)} {column.Type} {column.IsKey} ")
                 + ReadCollation(table, column.Name)
         );
 
-    /// <summary>Empty for a view or a virtual table. Listing its columns would connect it, on the leader alone.</summary>
+    /// <summary>Empty for a view or a virtual table, because listing its columns would open virtual tables on the leader only.</summary>
     private List<Column> ReadColumns(string table)
     {
         List<Column> columns = [];

@@ -63,7 +63,7 @@ internal static unsafe class VectorSearch
         return result.Append(sql.AsSpan(copied)).ToString();
     }
 
-    /// <summary>An argument with a column may need the other table first.</summary>
+    /// <summary>Whether an argument uses no columns. Otherwise, the other table may have to be the outer loop.</summary>
     private static bool IsConstant(string argument)
     {
         for (var tokens = new SqlTokens(argument); !tokens.AtEnd; )

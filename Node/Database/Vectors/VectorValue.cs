@@ -47,7 +47,7 @@ internal static unsafe class VectorValue
         return type == Sqlite3.TypeText ? Parse(bytes) : Decode(bytes);
     }
 
-    /// <summary>Requires equal lengths. Mastra recognizes libSQL's words for this error.</summary>
+    /// <summary>Requires equal lengths. The message uses libSQL's wording, because the Mastra framework looks for it.</summary>
     public static void RequireDimensions(int actual, int expected)
     {
         if (actual != expected)

@@ -19,10 +19,10 @@ internal sealed class AlarmTable(Connection connection)
     // The alarms after the open entry; null if that entry has not changed them.
     private ImmutableDictionary<string, Alarm>? _changed;
 
-    /// <summary>The alarms as of the last commit, by the names of their databases.</summary>
+    /// <summary>The alarms as of the last commit, by database name.</summary>
     public ImmutableDictionary<string, Alarm> Committed { get; private set; } = [];
 
-    /// <summary>Reads the alarms when the content is new.</summary>
+    /// <summary>Loads the alarms after the file was opened.</summary>
     public void Read()
     {
         using var read = connection.CreateInternal($"SELECT name, value FROM _distdb_settings WHERE name GLOB '{Row}*'");
@@ -42,7 +42,7 @@ internal sealed class AlarmTable(Connection connection)
     /// <summary>Ends an entry.</summary>
     public void EndEntry(bool isCommitted) => (Committed, _changed) = ((isCommitted ? _changed : null) ?? Committed, null);
 
-    /// <summary>Records an operation on a database that has succeeded in an entry.</summary>
+    /// <summary>Updates a database's alarm after an operation on that database has succeeded in an entry.</summary>
     public void Apply(string database, Operation operation, long index)
     {
         var before = _changed ?? Committed;

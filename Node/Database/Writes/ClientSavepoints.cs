@@ -16,14 +16,14 @@ internal sealed class ClientSavepoints(Connection connection, ChangeCapture chan
 
     public bool IsEmpty => _marks.Count == 0;
 
-    /// <summary>Forgets all of them. SQLite ends them together with the savepoint of the write.</summary>
+    /// <summary>Forgets all client savepoints. SQLite ends them together with the savepoint of the write.</summary>
     public void Clear()
     {
         _names.Clear();
         _marks.Clear();
     }
 
-    /// <summary>Executes <c>SAVEPOINT</c>, <c>RELEASE</c> or <c>ROLLBACK TO</c>, and rejects the other statements of this kind.</summary>
+    /// <summary>Executes <c>SAVEPOINT</c>, <c>RELEASE</c> or <c>ROLLBACK TO</c>, and rejects other transaction statements.</summary>
     /// <returns>Why it failed, or null.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public Failure? Run(TransactionControl control)

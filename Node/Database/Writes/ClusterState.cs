@@ -20,7 +20,7 @@ internal sealed class ClusterState(Connection connection) : IDisposable
         "CREATE TABLE IF NOT EXISTS _distdb_databases(name TEXT PRIMARY KEY, dropped INTEGER, foreign_keys INTEGER NOT NULL, "
             + "created INTEGER NOT NULL) WITHOUT ROWID",
         "INSERT OR IGNORE INTO _distdb_databases VALUES ('history_query', NULL, 1, 0), ('main', NULL, 1, 0)",
-        // The SQLite that executes entries from "since" on, and the previous one; see SqliteSelector.
+        // The SQLite library that executes entries from "since" on, and the previous library; see SqliteSelector.
         "CREATE TABLE IF NOT EXISTS _distdb_sqlite(id INTEGER PRIMARY KEY CHECK (id = 1), library TEXT NOT NULL, "
             + "since INTEGER NOT NULL, previous TEXT)",
         // See TokenTable.
@@ -97,7 +97,7 @@ internal sealed class ClusterState(Connection connection) : IDisposable
         Alarms.Read();
     }
 
-    /// <summary>Ends an entry. If it was committed, reads again what it may have changed.</summary>
+    /// <summary>Ends an entry. If the entry was committed, reloads the state that it may have changed.</summary>
     public void EndEntry(bool isCommitted)
     {
         if (isCommitted && _hasChanged)
@@ -137,7 +137,7 @@ internal sealed class ClusterState(Connection connection) : IDisposable
     }
 
     /// <param name="fingerprint">The library's <see cref="SqliteLibrary.Fingerprint"/>.</param>
-    /// <param name="since">The first entry that it executes.</param>
+    /// <param name="since">The first entry that the library executes.</param>
     public void SetSqlite(string fingerprint, long since)
     {
         using var statement = connection.CreateInternal(

@@ -14,8 +14,7 @@ namespace DistDb.Node.Database.Writes;
 /// <para>The writer can also contain the uncommitted changes of one interactive transaction: between two entries, on top of an entry
 /// that is about to commit it, or on top of the earlier transactions of a commit group. Those changes are rolled back whenever the writer
 /// is needed for something else. The <see cref="WriterStage"/> records what is currently open. Only <see cref="Move"/> changes the stage,
-/// and
-/// <see cref="CheckStage"/> compares it with SQLite's own state after every call that has run statements or changed the stage.</para>
+/// and <see cref="CheckStage"/> compares it with SQLite's own state after every call that has run statements or changed the stage.</para>
 /// <para><see cref="StatementExecutor"/> decides what state a statement may leave behind in the connection. That class and the writer's
 /// other helpers have no locks of their own, so only the writer may use them.</para>
 /// </summary>
@@ -42,7 +41,7 @@ internal sealed class DatabaseWriter : IDisposable
     private readonly TransactionSteps _steps;
     private readonly WriteExecutor _writes;
 
-    // The writes that the leader has executed in the open entry. They are repeated if the comparison of a commit rolls them back.
+    // The writes that the leader has executed in the open entry. They are executed again if validating a commit rolls them back.
     private readonly List<LoggedWrite> _executed = [];
 
     private WriterStage _stage;
@@ -51,7 +50,7 @@ internal sealed class DatabaseWriter : IDisposable
     private EntryContext _entry;
     private TransactionJournal? _present;
 
-    // The entry before the open one in this file. It may share the commit.
+    // The index of this file's previous entry, which may share a SQLite commit with the open entry.
     private long _previousIndex;
 
     private DatabaseWriter(Connection connection, DatabaseOptions options, bool foreignKeys)
@@ -134,19 +133,19 @@ internal sealed class DatabaseWriter : IDisposable
     /// </summary>
     internal bool MayRejectCommit => _schema.HasVirtualTables || _schema.HasWrittenVirtualTables;
 
-    /// <summary>Whether the last commit contains changes for clients that follow them.</summary>
+    /// <summary>Whether the last commit contains changes for subscribers of the change feed.</summary>
     internal bool HasChanges => _changeLog.HasChanges;
 
     /// <summary>The state of its write-ahead log.</summary>
     internal WriteAheadLog Wal { get; }
 
-    /// <summary>In the cluster's file: its content.</summary>
+    /// <summary>The cluster's state, if this is the cluster's file; otherwise null.</summary>
     internal ClusterState? Cluster { get; }
 
     /// <summary>Whether a write of the open entry has changed the schema.</summary>
     internal bool HasChangedSchema => _schema.IsChangedByEntry;
 
-    /// <summary>In the query history: its rows.</summary>
+    /// <summary>The rows of the query history, if this is the history's file; otherwise null.</summary>
     internal QueryHistory? History { get; }
 
     /// <summary>
@@ -156,12 +155,12 @@ internal sealed class DatabaseWriter : IDisposable
     internal string? Fault => _schema.Fault;
 
     /// <summary>
-    /// Whether the next entry may share the open one's commit. It may not after a schema change, or if there are virtual tables, whose
-    /// state can depend on when commits happen.
+    /// Whether the next entry may share the open entry's SQLite commit. It may not after a schema change, or if there are virtual tables,
+    /// whose state can depend on when commits happen.
     /// </summary>
     internal bool MayShareCommit => !_schema.IsChangedByEntry && !_schema.HasVirtualTables;
 
-    /// <summary>Whether the effects of an interactive transaction are present.</summary>
+    /// <summary>Whether SQLite's transaction currently contains the uncommitted changes of an interactive transaction.</summary>
     internal bool HasInteractiveTransaction =>
         _stage is WriterStage.Transaction or WriterStage.TransactionOnGroup or WriterStage.TransactionOnEntry;
 
@@ -227,7 +226,7 @@ internal sealed class DatabaseWriter : IDisposable
         }
         catch (StorageFailedException)
         {
-            // The caller has no entry to roll back, and a file with an open one could not be closed.
+            // Roll back here: the caller has no entry to roll back, and a file with an open entry could not be closed.
             Rollback();
             throw;
         }
@@ -266,8 +265,7 @@ internal sealed class DatabaseWriter : IDisposable
     }
 
     /// <summary>On the leader, executes a client's write, completely or not at all.</summary>
-    /// <param name="ordinal">Its position in the entry if it succeeds: the number of writes of this entry that have succeeded
-    /// before.</param>
+    /// <param name="ordinal">The write's position in the entry if it succeeds, which is the number of earlier successful writes.</param>
     /// <param name="limit">The time limit for all statements together, or <see cref="Timeout.InfiniteTimeSpan"/>.</param>
     /// <exception cref="InvalidOperationException">No entry is open, or SQLite has rolled it back.</exception>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
@@ -306,7 +304,7 @@ internal sealed class DatabaseWriter : IDisposable
     /// <param name="transaction">The transaction. Its statements for the log are updated.</param>
     /// <param name="rights">Provides the interruption token, and the limit on result bytes for each statement.</param>
     /// <param name="limit">The time limit for all statements together.</param>
-    /// <returns>Why it cannot be committed, or null. After a failure, check <see cref="TransactionLost"/>.</returns>
+    /// <returns>Why the transaction cannot be committed, or null. After a failure, check <see cref="TransactionLost"/>.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public Failure? Confirm(TransactionJournal transaction, WriteRights rights, TimeSpan limit)
     {
@@ -333,7 +331,7 @@ internal sealed class DatabaseWriter : IDisposable
     /// <param name="write">The write, with the effect that the leader recorded.</param>
     /// <param name="ordinal">Its position in the entry, from 0.</param>
     /// <param name="collectRows">Whether to return its rows; false if no client waits for them.</param>
-    /// <param name="interruption">Stops it. The caller then rolls back.</param>
+    /// <param name="interruption">Interrupts the write. The caller must then roll back.</param>
     /// <exception cref="OperationCanceledException">Interrupted.</exception>
     /// <exception cref="ReplayMismatchException">The write fails or has a different effect than on the leader. The caller rolls
     /// back.</exception>
@@ -354,7 +352,7 @@ internal sealed class DatabaseWriter : IDisposable
     /// </summary>
     /// <param name="ordinal">Its position in the entry, from 0.</param>
     /// <param name="collectRows">Whether to return its rows; false if no client waits for them.</param>
-    /// <param name="interruption">Stops it. The caller then rolls back.</param>
+    /// <param name="interruption">Interrupts the write. The caller must then roll back.</param>
     /// <returns>Succeeded or failed.</returns>
     /// <exception cref="OperationCanceledException">Interrupted.</exception>
     /// <exception cref="InvalidOperationException">No entry is open, or SQLite has rolled it back.</exception>
@@ -373,8 +371,8 @@ internal sealed class DatabaseWriter : IDisposable
     }
 
     /// <summary>
-    /// Before an entry's first write, discards the schema, statements and virtual tables in memory. If an effect depends on them in an
-    /// unknown way, the entry then has the same effect on all nodes, and in a later restore.
+    /// Discards the schema, statements and virtual tables in memory before an entry's first write. Even if a write depends on that state in
+    /// an unknown way, the entry then has the same effect on all nodes, and in a later restore.
     /// </summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void ResetConnection() => _schema.Forget();
@@ -383,7 +381,7 @@ internal sealed class DatabaseWriter : IDisposable
     internal void PrepareCommit() => _room.Flush();
 
     /// <summary>
-    /// Recomputes stored values of expressions, as part of the open entry, because another SQLite executes entries from now on.
+    /// Recomputes the stored values of expressions in the open entry, because a different SQLite library executes entries from now on.
     /// </summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     internal RecomputeReport Recompute()
@@ -496,7 +494,7 @@ internal sealed class DatabaseWriter : IDisposable
         Require(IsBetweenEntries);
         Suspend();
 
-        // SQLite does not allow it within a transaction.
+        // SQLite does not allow a checkpoint within a transaction.
         _transaction.Rollback();
         var isWhole = Wal.Checkpoint();
         _transaction.Begin();
@@ -527,7 +525,7 @@ internal sealed class DatabaseWriter : IDisposable
         Require(IsBetweenEntries);
         if (HasInteractiveTransaction || !_connection.InTransaction)
         {
-            // An interactive transaction would have to be executed again.
+            // Do not compact now, because an open interactive transaction would have to be executed again.
             return false;
         }
 
@@ -539,7 +537,7 @@ internal sealed class DatabaseWriter : IDisposable
         var isBusy = _compactor.IsDue() && _compactor.Run();
         if (isBusy || Wal.HasUnusedSpace)
         {
-            // This makes the files smaller. If it ran only after many steps, it would pause writes for a long time.
+            // The checkpoint shrinks the files. If it ran only after many steps, it would pause writes for a long time.
             _ = Checkpoint();
         }
 
@@ -553,7 +551,7 @@ internal sealed class DatabaseWriter : IDisposable
     /// Executes a statement of an interactive transaction, so that its client sees the result. No other client sees it. No entry
     /// may be open.
     /// </summary>
-    /// <param name="transaction">The transaction. It is over if one of its earlier results has changed.</param>
+    /// <param name="transaction">The transaction. It is rolled back if one of its earlier results has changed.</param>
     /// <param name="statement">A single statement other than BEGIN, COMMIT and ROLLBACK.</param>
     /// <param name="rights">The client's permissions, and its limit of result bytes.</param>
     /// <param name="limit">The time limit of the statement.</param>
@@ -563,7 +561,7 @@ internal sealed class DatabaseWriter : IDisposable
             NoteGroupRule(transaction, Resume(transaction, rights, limit) ?? _steps.Step(transaction, statement, rights, limit))
         );
 
-    /// <summary>Makes the effects of a transaction present without a further statement, and compares its results if necessary.</summary>
+    /// <summary>Reapplies a transaction's changes without running a new statement, and compares its results if necessary.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public StepOutcome Check(TransactionJournal transaction, WriteRights rights, TimeSpan limit) =>
         RunSteps(rights, () => NoteGroupRule(transaction, Resume(transaction, rights, limit) ?? default));
@@ -592,8 +590,8 @@ internal sealed class DatabaseWriter : IDisposable
     }
 
     /// <summary>
-    /// Releases the write lock after an unexpected exception. Only <see cref="Dispose"/> may be called afterwards. On its own, that call
-    /// would keep the lock if the exception has leaked a statement.
+    /// Releases the write lock after an unexpected exception. Only <see cref="Dispose"/> may be called afterwards. Disposing alone would
+    /// not release the lock if the exception has leaked a statement.
     /// </summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void Abandon()
@@ -654,7 +652,7 @@ internal sealed class DatabaseWriter : IDisposable
         Cluster?.Read();
     }
 
-    /// <summary>Executes statements of an interactive transaction. If the disk has no room for them, the transaction is over.</summary>
+    /// <summary>Executes statements of an interactive transaction. If the disk is too full for them, rolls the transaction back.</summary>
     private StepOutcome RunSteps(WriteRights rights, Func<StepOutcome> run)
     {
         Require(_stage is not (WriterStage.EntryLost or WriterStage.Closed));
@@ -674,7 +672,7 @@ internal sealed class DatabaseWriter : IDisposable
 
         long? Run()
         {
-            // Even compiling a statement can make SQLite roll back, if it lacks memory. The next one must not run in autocommit mode.
+            // Even compiling a statement can make SQLite roll back if memory runs out. The next statement must not autocommit.
             outcome = run();
             if (outcome.IsOver || !_connection.InTransaction)
             {
@@ -685,14 +683,14 @@ internal sealed class DatabaseWriter : IDisposable
         }
     }
 
-    /// <summary>Notes whether a transaction whose effects are present may commit in a group, and returns the outcome.</summary>
+    /// <summary>Records whether the transaction that has just run may commit in a group, and returns the outcome unchanged.</summary>
     private StepOutcome NoteGroupRule(TransactionJournal transaction, StepOutcome outcome)
     {
         transaction.MustCommitAlone = _connection.HasForeignKeyViolation || _schema.HasWrittenVirtualTables;
         return outcome;
     }
 
-    /// <summary>Makes the effects of a transaction present. Returns null, or the outcome of its request if that is not possible.</summary>
+    /// <summary>Reapplies a transaction's changes if necessary. Returns null, or the outcome of its request if that fails.</summary>
     private StepOutcome? Resume(TransactionJournal transaction, WriteRights rights, TimeSpan limit)
     {
         Require(IsBetweenEntries);
@@ -714,8 +712,8 @@ internal sealed class DatabaseWriter : IDisposable
     }
 
     /// <summary>
-    /// Leaves exactly the effects of the transactions that precede a member of a group. Usually the last one is present. Otherwise they are
-    /// executed again, because the writer was needed for something else.
+    /// Ensures that the writer contains exactly the changes of the transactions that precede a group member. Usually they are still there.
+    /// If the writer was needed for something else in between, those transactions are executed again.
     /// </summary>
     /// <returns>Null, or the outcome of the member's request if that is not possible.</returns>
     private StepOutcome? KeepPredecessors(TransactionJournal member, WriteRights rights, TimeSpan limit)
@@ -736,7 +734,7 @@ internal sealed class DatabaseWriter : IDisposable
             return failed;
         }
 
-        // The leader will refuse a commit with a used key. If this member has seen none of its rows, it can still succeed without them.
+        // The leader will refuse a commit whose key is already used. This member can still succeed if it has not seen that commit's rows.
         if ((predecessor.CommitKey is { } key && _writes.IsUsed(key)) || _statements.CompleteTransaction() is not null)
         {
             return new(null, TransactionJournal.PredecessorLost, IsOver: true);
@@ -879,7 +877,7 @@ internal sealed class DatabaseWriter : IDisposable
         (_stage, _present) = (next, present);
     }
 
-    /// <summary>Checks that SQLite agrees with the stage, and that nothing is left of the statements that have just run.</summary>
+    /// <summary>Checks that SQLite's state matches the stage, and that the last statements have left no state behind.</summary>
     private void CheckStage()
     {
         // An idle writer may have lost the file's lock in a call that failed. The next call takes the lock again.
@@ -893,8 +891,8 @@ internal sealed class DatabaseWriter : IDisposable
         Require(_stage == WriterStage.Entry && _connection.InTransaction, call);
 
     /// <summary>
-    /// Unlike a broken invariant, this exception is a bug that stops only this database (ADR 44). Every replica executes the same
-    /// statements, so otherwise one tenant could stop all nodes.
+    /// Throws if a call is not allowed in the current stage. Unlike a broken invariant, this bug stops only this database (ADR 44). Every
+    /// replica executes the same statements, so otherwise one tenant could stop all nodes.
     /// </summary>
     private void Require(bool isAllowed, [CallerMemberName] string what = "")
     {

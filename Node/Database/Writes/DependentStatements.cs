@@ -11,8 +11,8 @@ namespace DistDb.Node.Database.Writes;
 internal sealed class DependentStatements
 {
     /// <summary>
-    /// Maximum memory for the referenced rows of a transaction: enough for several keys of each statement. Replicas apply it too, so it
-    /// must not be lowered.
+    /// Maximum memory for the referenced rows of a transaction: enough for several keys per statement. Replicas also enforce this limit
+    /// when they replay the log, so it must not be lowered.
     /// </summary>
     private const long ReferencedBytesMax = 4 * 1024 * 1024;
 

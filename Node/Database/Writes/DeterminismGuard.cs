@@ -33,7 +33,7 @@ internal sealed class DeterminismGuard(Connection connection, WriterSchema schem
     /// <param name="statement">The statement, with its references.</param>
     /// <param name="prepared">Its compiled form.</param>
     /// <param name="mode">A replayed statement is never refused.</param>
-    /// <returns>Why it is refused, or null.</returns>
+    /// <returns>Why the statement is refused, or null.</returns>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public Failure? Begin(Statement statement, PreparedStatement prepared, ExecutionMode mode)
     {

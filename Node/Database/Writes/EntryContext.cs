@@ -8,7 +8,7 @@ namespace DistDb.Node.Database.Writes;
 /// <param name="Seed">The seed for <c>random()</c> and <c>randomblob()</c>.</param>
 /// <param name="ChangesBytesMax">Maximum bytes of changes that each database keeps, 0 for none; null if the entry's changes are not kept
 /// and the limit does not change.</param>
-/// <param name="RememberedBytesMax">A lower limit for the bytes of each database's idempotency keys; null for the usual one.</param>
+/// <param name="RememberedBytesMax">A reduced size limit for each database's idempotency keys; null for the default.</param>
 /// <param name="Protocol">See <see cref="WriteBatch.Protocol"/>.</param>
 internal readonly record struct EntryContext(
     long Index,

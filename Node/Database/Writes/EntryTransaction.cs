@@ -11,7 +11,7 @@ internal sealed class EntryTransaction
     private readonly DatabaseLease _lease;
 
     /// <param name="name">The file.</param>
-    /// <param name="lease">Keeps it open. From now on, it belongs to the transaction.</param>
+    /// <param name="lease">Keeps the file open. The transaction takes ownership of the lease.</param>
     /// <param name="context">The entry.</param>
     /// <inheritdoc cref="DatabaseWriter.Begin" path="/exception"/>
     public EntryTransaction(string name, DatabaseLease lease, EntryContext context)
@@ -35,7 +35,7 @@ internal sealed class EntryTransaction
     /// <summary>The operation that was replayed, or null.</summary>
     public WriteCommand? Operation { get; private set; }
 
-    /// <summary>Whether it sets the cluster's id.</summary>
+    /// <summary>Whether the entry sets the cluster's id.</summary>
     public bool IsBootstrap { get; set; }
 
     /// <inheritdoc cref="DatabaseWriter.MayRejectCommit"/>
@@ -74,7 +74,7 @@ internal sealed class EntryTransaction
         return results;
     }
 
-    /// <summary>Rolls it back. Does nothing if it has ended, or if the files were closed.</summary>
+    /// <summary>Rolls the transaction back. Does nothing if it has ended, or if the files were closed.</summary>
     /// <inheritdoc cref="DatabaseWriter.Rollback" path="/exception"/>
     public void Rollback()
     {
@@ -101,10 +101,10 @@ internal sealed class EntryTransaction
         }
     }
 
-    /// <summary>Lets the file be closed again, after its commit.</summary>
+    /// <summary>Releases the lease after the commit, so that the file may be closed again.</summary>
     public void End() => _lease.Dispose();
 
-    /// <summary>No client follows the changes of internal databases.</summary>
+    /// <summary>Turns the change feed off for internal databases, because no client subscribes to them.</summary>
     private EntryContext Adapt(EntryContext context) =>
         Name == DatabaseName.Cluster || DatabaseName.IsStaging(Name) ? context with { ChangesBytesMax = null } : context;
 }

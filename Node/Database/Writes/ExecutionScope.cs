@@ -28,13 +28,13 @@ internal sealed record ExecutionScope(ExecutionMode Mode, WriteRights Rights, Ti
     /// <summary>Whether the statements form a transaction, in which reads and changes of settings are allowed.</summary>
     public bool IsTransaction { get; private init; }
 
-    /// <summary>Whether they belong to an interactive transaction, where each one can fail alone, and has its own random numbers.</summary>
+    /// <summary>Whether the statements belong to an interactive transaction, where each fails and is seeded separately.</summary>
     public bool IsInteractive { get; private init; }
 
-    /// <summary>Whether they run for a client instead of the log, so that their temporary files must leave room for backups.</summary>
+    /// <summary>Whether the statements run for a client, not from the log, so their temporary files must leave room for backups.</summary>
     public bool IsOfClient { get; init; } = Mode != ExecutionMode.Replay;
 
-    /// <summary>Whether their rows are returned.</summary>
+    /// <summary>Whether the statements' rows are returned.</summary>
     public bool CollectsRows { get; private init; }
 
     /// <summary>The scope of a write in an entry. The leader and all replicas get the same time and random numbers from it.</summary>
@@ -51,7 +51,7 @@ internal sealed record ExecutionScope(ExecutionMode Mode, WriteRights Rights, Ti
                 Protocol = entry.Protocol,
                 IsTransaction = write.IsTransaction,
 
-                // The rows are also stored with an idempotency key, and the leader compares those of an offline write.
+                // Rows are also needed for storing with an idempotency key, and for the leader's check of an offline write.
                 CollectsRows =
                     !Rights.DiscardsRows
                     || write.IdempotencyKey is not null
@@ -70,7 +70,7 @@ internal sealed record ExecutionScope(ExecutionMode Mode, WriteRights Rights, Ti
             CollectsRows = Mode == ExecutionMode.Step,
         };
 
-    /// <summary>Begins the scope of statements that have succeeded before. Only the token can still stop them.</summary>
+    /// <summary>Creates a scope for statements that have succeeded before. Only the cancellation token can stop them.</summary>
     public static ExecutionScope Replay(bool needsRows, CancellationToken stop) =>
         new(ExecutionMode.Replay, new(MayChangeSchema: true) { Interruption = stop, DiscardsRows = !needsRows }, Timeout.InfiniteTimeSpan);
 }
@@ -82,8 +82,8 @@ internal enum ExecutionMode
     Proposal,
 
     /// <summary>
-    /// A statement of an open transaction runs for its client, or again to compare its result. It is checked like a proposal. But reads
-    /// are not logged, so they may also describe the schema and the connection.
+    /// A statement of an open transaction runs for its client, or runs again so that its result can be compared. It is checked like a
+    /// proposal, except that reads, which are not logged, may also inspect the schema and the connection.
     /// </summary>
     Step,
 

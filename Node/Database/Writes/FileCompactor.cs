@@ -3,8 +3,8 @@ using DistDb.Node.Disk;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// Returns free pages of a database file to the operating system, in short steps between log entries. The last pages of the file move to
-/// the free ones, so the rows, their rowids and their order stay the same.
+/// Returns free pages of a database file to the operating system, in short steps between log entries. The last pages of the file are moved
+/// into the free pages, so the rows, their rowids and their order stay the same.
 /// </summary>
 internal sealed class FileCompactor(Connection connection, WriterTransaction transaction, int freePercentMax) : IDisposable
 {
@@ -19,10 +19,10 @@ internal sealed class FileCompactor(Connection connection, WriterTransaction tra
 
     private bool _isRunning;
 
-    /// <summary>Returns all free pages as soon as possible, however few they are.</summary>
+    /// <summary>Requests that all free pages be released as soon as possible, however few there are.</summary>
     public void Request() => _isRunning = true;
 
-    /// <summary>Whether there is something to do. On a disk that is nearly full, the share of free pages does not matter.</summary>
+    /// <summary>Whether free pages should be released. On a nearly full disk, the percentage of free pages does not matter.</summary>
     public bool IsDue()
     {
         var free = Read(_countFree);
@@ -31,7 +31,7 @@ internal sealed class FileCompactor(Connection connection, WriterTransaction tra
         return _isRunning;
     }
 
-    /// <summary>Returns free pages for a few milliseconds. No entry is open.</summary>
+    /// <summary>Releases free pages for a few milliseconds. No entry may be open.</summary>
     /// <returns>False if the disk has no room even for that.</returns>
     public bool Run()
     {

@@ -33,7 +33,7 @@ internal sealed class IdempotencyStore(
         """;
 
     /// <summary>
-    /// Number of expired keys to delete with each new one: more than one, so that a backlog shrinks, but few enough to be fast.
+    /// The number of expired keys to delete per new key: more than one, so that a backlog shrinks, but few enough to be fast.
     /// </summary>
     private const int ForgottenAtOnce = 64;
 
@@ -45,7 +45,7 @@ internal sealed class IdempotencyStore(
         "INSERT INTO _distdb_requests(key, fingerprint, entry_index, time_ms, results) VALUES (?1, ?2, ?3, ?4, ?5)"
     );
 
-    // The totals stay the same, so no limit needs a check.
+    // This update does not change the totals, so no limit has to be checked.
     private readonly InternalStatement _replaceSameSize = connection.CreateInternal(
         """
         UPDATE _distdb_requests SET fingerprint = ?2, entry_index = ?3, time_ms = ?4, results = ?5
@@ -70,7 +70,7 @@ internal sealed class IdempotencyStore(
     // The entry that has stored the last key.
     private long _storedIndex;
 
-    // Counting a million rows at each write would take too long, and totals in memory would have to follow rollbacks.
+    // The totals are stored: counting a million rows at each write would be too slow, and totals in memory would miss rollbacks.
     private readonly InternalStatement _readTotals = connection.CreateInternal("SELECT count, bytes FROM _distdb_request_totals");
 
     private readonly InternalStatement _storeTotals = connection.CreateInternal("UPDATE _distdb_request_totals SET count = ?1, bytes = ?2");
@@ -231,8 +231,8 @@ internal sealed class IdempotencyStore(
     private static long OldestKept(EntryContext entry) => entry.TimeMs - (long)DatabaseOptions.RequestRetention.TotalMilliseconds;
 
     /// <summary>
-    /// The key of a write's row, and its number; 0 unless it has a <see cref="NumberedId"/>. The key of a session is its first id, which no
-    /// other kind of id can equal.
+    /// The key of a write's row, and the write's number, which is 0 unless it has a <see cref="NumberedId"/>. A session's row uses the
+    /// session's first id as its key, which no other kind of id can equal.
     /// </summary>
     private static (string Key, long Number) RowOf(string key) =>
         NumberedId.TryParse(key, out var id) ? ((id with { Number = 1 }).ToString(), id.Number) : (key, 0);
@@ -242,7 +242,7 @@ internal sealed class IdempotencyStore(
         fingerprint.Length > SHA256.HashSizeInBytes ? BinaryPrimitives.ReadInt64LittleEndian(fingerprint.AsSpan(^sizeof(long)..)) : 0;
 
     /// <summary>
-    /// The code is not <see cref="FailureCode.IdReused"/>, which would prove a commit, because this number may never have been executed.
+    /// The error for an outdated number. <see cref="FailureCode.IdReused"/> would prove a commit, but this write may never have run.
     /// </summary>
     private static WriteOutcome.Failed Superseded(WriteCommand command, long last) =>
         new(

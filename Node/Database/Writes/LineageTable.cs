@@ -25,7 +25,7 @@ internal sealed class LineageTable(Connection connection)
     /// </summary>
     public Lineage Committed { get; private set; } = Lineage.None;
 
-    /// <summary>Reads the lineage when the content is new.</summary>
+    /// <summary>Loads the lineage after the file was opened.</summary>
     public void Read()
     {
         using var read = connection.CreateInternal("SELECT name, value FROM _distdb_settings WHERE typeof(value) = 'text'");

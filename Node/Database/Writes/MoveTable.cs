@@ -12,10 +12,10 @@ internal sealed class MoveTable(Connection connection)
     // The moves after the open entry; null if it has not changed them.
     private ImmutableDictionary<string, DatabaseMove>? _changed;
 
-    /// <summary>The moves as of the last commit, by the names of their databases.</summary>
+    /// <summary>The moves as of the last commit, by database name.</summary>
     public ImmutableDictionary<string, DatabaseMove> Committed { get; private set; } = [];
 
-    /// <summary>Reads the moves when the content is new.</summary>
+    /// <summary>Loads the moves after the file was opened.</summary>
     public void Read()
     {
         using var read = connection.CreateInternal("SELECT name, id, state, other_cluster, address FROM _distdb_moves");
@@ -72,7 +72,7 @@ internal sealed class MoveTable(Connection connection)
         bool Is(Guid id, MoveState wanted) => move is not null && (move.Id, move.State) == (id, wanted);
     }
 
-    /// <summary>Records an operation on a database that has succeeded.</summary>
+    /// <summary>Updates a database's move after an operation on that database has succeeded.</summary>
     /// <returns>The database's move now, or null.</returns>
     public DatabaseMove? Apply(string name, Operation operation)
     {

@@ -67,7 +67,7 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
         """
     );
 
-    /// <summary>Whether a batch contains writes for the history. Null if they are not recorded.</summary>
+    /// <summary>Whether a batch contains writes to record in the history. False if the batch is null, or the history is off.</summary>
     public static bool Concerns([NotNullWhen(true)] WriteBatch? batch) => batch is { History: not null } && batch.Writes.Any(IsOfClient);
 
     /// <summary>
@@ -95,8 +95,8 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
     }
 
     /// <summary>
-    /// Whether the last batch deletes all rows that the others would: its limits are the strictest, and it does not reach
-    /// <see cref="DeletedAtOnce"/>.
+    /// Whether deleting once, after the last batch, removes every row that the earlier batches would have deleted. This holds if the last
+    /// batch has the strictest limits, and does not reach <see cref="DeletedAtOnce"/>.
     /// </summary>
     private bool MayDeleteOnce(WriteBatch[] batches)
     {
@@ -151,7 +151,7 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
 
             if (command.Operation is ResetTimeOperation)
             {
-                // A row from the future would keep itself and all later ones from expiring.
+                // A row with a future time would prevent itself and all later rows from expiring.
                 using var update = connection.CreateInternal("UPDATE queries SET time = ?1 WHERE time > ?1");
                 update.Bind(1, time).Run();
             }

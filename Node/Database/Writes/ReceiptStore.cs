@@ -41,7 +41,7 @@ internal sealed class ReceiptStore(Connection connection) : IDisposable
         return write.Number < ReadOutbox(outbox).Settled || List(outbox, write.Number, write.Number).Count > 0;
     }
 
-    /// <summary>Whether a write may be executed. Only the leader asks, because a replay from a backup has no receipts.</summary>
+    /// <summary>Whether a write may be executed. Only the leader checks this, because a replay from a backup has no receipts.</summary>
     public bool Accepts(OfflineContext write)
     {
         var outbox = write.Outbox.ToByteArray();
@@ -62,7 +62,7 @@ internal sealed class ReceiptStore(Connection connection) : IDisposable
         }
     }
 
-    /// <summary>Reads everything about an outbox.</summary>
+    /// <summary>Reads an outbox's epoch, its settled number and all its receipts.</summary>
     public OutboxReceipts Read(Guid id)
     {
         var outbox = id.ToByteArray();

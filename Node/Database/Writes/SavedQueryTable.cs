@@ -35,7 +35,7 @@ internal sealed class SavedQueryTable(Connection connection) : IDisposable
     /// <summary>The queries as of the last commit, sorted by database and name.</summary>
     public IReadOnlyList<SavedQuery> Committed { get; private set; } = [];
 
-    /// <summary>Reads the queries when the content is new.</summary>
+    /// <summary>Loads the queries after the file was opened or changed.</summary>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public void Read()
     {
@@ -64,7 +64,7 @@ internal sealed class SavedQueryTable(Connection connection) : IDisposable
     /// <summary>
     /// Checks whether a query may be saved. Queries outlive tokens, so each database has a share of the limits (<see cref="SharedLimit"/>).
     /// </summary>
-    /// <returns>Why not, or null.</returns>
+    /// <returns>Why the query may not be saved, or null.</returns>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public Failure? CheckLimits(SavedQuery query)
     {

@@ -6,9 +6,9 @@ using DistDb.Node.Database.Vectors;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// One execution of a schema statement. Afterwards it makes the new definitions the same on all replicas, and rejects those with which
-/// later writes could fail inside SQLite or differ between replicas. Create it right before the statement runs, because it compares the
-/// schema with that state.
+/// One execution of a schema statement. After the statement, this class makes the new definitions identical on all replicas, and rejects
+/// definitions that could make later writes fail inside SQLite or differ between replicas. Create it right before the statement runs,
+/// because it compares the new schema with the schema at that moment.
 /// </summary>
 /// <param name="statement">The statement. It need not stay compiled.</param>
 /// <param name="isLegacyAlterTable">See <see cref="TransactionSettings.IsLegacyAlterTable"/>.</param>
@@ -41,13 +41,13 @@ internal sealed class SchemaChange(
 
     private bool IsTemporary => statement.Kind == StatementKind.TemporarySchema;
 
-    /// <summary>Whether a schema statement is <c>ANALYZE</c>. The first one is summarized as the creation of its table.</summary>
+    /// <summary>Whether a schema statement is <c>ANALYZE</c>. A database's first one is summarized as creating sqlite_stat1.</summary>
     public static bool IsAnalyze(PreparedStatement statement) =>
         statement is { Kind: StatementKind.Schema, Summary: { Operation: "ANALYZE" } or { Table: "sqlite_stat1" } };
 
     /// <summary>Completes and checks the schema after the statement has succeeded.</summary>
     /// <param name="mode">Unless the statement is replayed, it must also pass the checks that only the leader makes.</param>
-    /// <param name="freesSpace">Whether it drops something. That must stay possible in a schema that exceeds the limits.</param>
+    /// <param name="freesSpace">Whether the statement drops something, which must remain possible if the schema exceeds the limits.</param>
     /// <returns>Why the statement must be rolled back, or null.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public Failure? Check(ExecutionMode mode, bool freesSpace)
@@ -90,8 +90,8 @@ internal sealed class SchemaChange(
     }
 
     /// <summary>
-    /// ANALYZE visits the tables in an order that depends on the internal ones. A write that reads the statistics would see a different
-    /// order after a restore, because a restored file creates the internal tables last.
+    /// Sorts the statistics, because ANALYZE visits tables in an order that depends on the internal tables. A restored file creates its
+    /// internal tables last, so a write that reads the statistics would otherwise see a different order after a restore.
     /// </summary>
     private Failure? SortStatistics() =>
         connection.RunForClient("INSERT INTO main.sqlite_stat1 SELECT * FROM main.sqlite_stat1 ORDER BY tbl, rowid")
@@ -160,8 +160,8 @@ internal sealed class SchemaChange(
     }
 
     /// <summary>
-    /// SQLite's result for a key to a virtual table depends on whether the connection has used that table before, so replicas could differ.
-    /// In addition, an extension does not expect its own statements to have side effects.
+    /// Whether a foreign key or index uses an extension's table. SQLite's result for a foreign key to a virtual table depends on whether
+    /// the connection has used it before, so replicas could differ. Also, an extension expects no side effects from its own statements.
     /// </summary>
     private bool UsesTableOfExtension()
     {

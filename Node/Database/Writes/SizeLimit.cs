@@ -4,8 +4,8 @@ using DistDb.Node.Database.Changes;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// Limits the size of a database. Only the leader checks it: pages are used differently on each replica, but a write that the leader has
-/// rejected is not in the log, and one that it has accepted is applied everywhere.
+/// Limits the size of a database. Only the leader checks the limit, because page usage differs between replicas. That is enough: a write
+/// that the leader rejects is not in the log, and a write that it accepts is applied everywhere.
 /// </summary>
 /// <param name="bytesMax">The limit; 0 for none.</param>
 internal sealed class SizeLimit(Connection connection, long bytesMax) : IDisposable
@@ -34,7 +34,7 @@ internal sealed class SizeLimit(Connection connection, long bytesMax) : IDisposa
         );
 
     /// <summary>
-    /// Begins to limit a write. Returns the size before it; null if it is not limited, as with restores and the node's own writes.
+    /// Begins to limit a write. Returns the database's current size; null for unlimited writes, such as restores and the node's own.
     /// </summary>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public long? Begin(WriteCommand write)
@@ -49,8 +49,8 @@ internal sealed class SizeLimit(Connection connection, long bytesMax) : IDisposa
     }
 
     /// <summary>
-    /// Until <see cref="Lift"/>, stops statements as soon as they write a page that no write within the limit needs. <see cref="Check"/>
-    /// alone would let them fill the disk first.
+    /// Until <see cref="Lift"/> is called, stops a statement as soon as it grows the file further than any write within the limit could
+    /// need. <see cref="Check"/> alone would let the statement fill the disk first.
     /// </summary>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public void Impose()

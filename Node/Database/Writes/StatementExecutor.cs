@@ -56,10 +56,10 @@ internal sealed class StatementExecutor(
     /// <summary>Summarizes the statements of the last transaction, of which there must be at least one.</summary>
     public StatementSummary Summary => StatementSummary.Of(_summaries);
 
-    /// <summary>Whether those statements only read.</summary>
+    /// <summary>Whether the statements of the last transaction only read.</summary>
     public bool OnlyReads { get; private set; }
 
-    /// <summary>Whether those statements only read, delete or drop. Their triggers may do more.</summary>
+    /// <summary>Whether the statements of the last transaction only read, delete or drop. Their triggers may do more.</summary>
     public bool OnlyDeletes { get; private set; }
 
     /// <inheritdoc cref="StatementRunner.KeptBytesLeft"/>
@@ -78,7 +78,7 @@ internal sealed class StatementExecutor(
     private ExecutionScope Scope => _scope ?? throw new InvalidOperationException("A statement runs without an execution scope.");
 
     /// <summary>Begins the statements of a write or an interactive transaction. <see cref="EndTransaction"/> must follow.</summary>
-    /// <param name="withoutForeignKeys">Whether they are executed without enforcing foreign keys.</param>
+    /// <param name="withoutForeignKeys">Whether the statements are executed without enforcing foreign keys.</param>
     public void BeginTransaction(bool withoutForeignKeys)
     {
         _summaries.Clear();
@@ -89,7 +89,7 @@ internal sealed class StatementExecutor(
         }
     }
 
-    /// <summary>Does what SQLite would do at the commit of a write whose statements have succeeded. The real commit is shared.</summary>
+    /// <summary>Does what SQLite would do when it commits a successful write. The real commit is shared by the whole entry.</summary>
     /// <returns>Why the write must be rolled back, or null.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public Failure? CompleteTransaction()
@@ -141,7 +141,7 @@ internal sealed class StatementExecutor(
 
     /// <summary>Executes a statement in the open scope: compiles, admits, executes and finishes it.</summary>
     /// <param name="ordinals">In an interactive transaction, they determine the statement's random numbers.</param>
-    /// <param name="observer">Sees its rows, or null.</param>
+    /// <param name="observer">Receives the statement's rows, or null.</param>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public StatementOutcome Run(Statement statement, SeedOrdinals ordinals = default, RowObserver? observer = null)
     {
@@ -157,7 +157,7 @@ internal sealed class StatementExecutor(
 
         if (Scope.Mode == ExecutionMode.Step && run.Failure?.Code == FailureCode.Forbidden && IsQuery(run))
         {
-            // It may only have used something that writes cannot use, such as pragma_table_info().
+            // The query may have been refused only because it uses something that writes cannot, such as pragma_table_info().
             ReadUnlogged(run);
         }
 
@@ -416,7 +416,7 @@ internal sealed class StatementExecutor(
 
     /// <summary>
     /// Executes a read of an open transaction with the permissions of a query, so that it may describe the schema and the connection. The
-    /// permissions last until the scope is closed, which contains no other statement.
+    /// permissions last until the scope is closed; the scope contains no other statement.
     /// </summary>
     private void ReadUnlogged(RunningStatement run)
     {
@@ -465,8 +465,8 @@ internal sealed class StatementExecutor(
         {
             if (schema.HasVirtualTables)
             {
-                // Virtual tables read the statistics and other tables' columns when they are opened. A replica that had not used them
-                // before this statement would see the new ones, and the leader the old ones.
+                // Virtual tables read the statistics and other tables' columns when they are opened. Without a reload, a replica that had
+                // not opened them before this statement would see the new values, and the leader the old values.
                 schema.Reload();
             }
 
@@ -482,9 +482,9 @@ internal sealed class StatementExecutor(
             }
         }
 
-        // Any other write ends at its first failure, and WriterSchema forgets what is necessary at the end of its savepoint. The same holds
-        // if SQLite has rolled back everything. But an interactive transaction continues, and its log entry will lack this statement if it
-        // has failed or only read.
+        // An ordinary write ends at its first failure, and WriterSchema discards stale state when the write's savepoint ends. The same
+        // holds if SQLite has rolled back everything. An interactive transaction, however, continues, and its log entry will not contain
+        // this statement if the statement has failed or only read.
         if (Scope.IsInteractive && connection.InTransaction)
         {
             if (MustForgetSchema(run))
@@ -520,14 +520,14 @@ internal sealed class StatementExecutor(
             return result;
         }
 
-        // An upsert may update the row that it has inserted tentatively, if another node has created that in the meantime.
+        // An upsert may update the row that its tentative execution inserted, if another node has created that row in the meantime.
         var rowid = connection.Counters.InsertedRowid ?? (connection.WatchedRow is { IsUpdated: true } row ? row.Rowid : null);
         var isHidden = Scope.Rights.FindsKeys && rowid is not null && connection.ReadTexts(FindRowidKey, table).Count == 0;
         return result with { Keys = new(isHidden ? null : rowid, GeneratedKeys.ValuesOf(result)) { HasHiddenRowid = isHidden } };
     }
 
     /// <summary>
-    /// The id in the result of a step. A client that does not learn a rowid has no conflict if another client takes that rowid first.
+    /// The rowid to report for a step. If the client never learns a rowid, another client can take that rowid without a conflict.
     /// </summary>
     private long RowidForClient(RunningStatement run, StatementResult result) =>
         run.Kind != InteractiveStatementKind.Write ? 0
@@ -546,7 +546,7 @@ internal sealed class StatementExecutor(
             }
             : Counters;
 
-    /// <summary>Gives each statement of an interactive transaction its own random numbers, because the log lacks the reads.</summary>
+    /// <summary>Seeds each statement of an interactive transaction separately, because its reads are not in the log.</summary>
     private void SeedStep(RunningStatement run)
     {
         if (Scope.IsInteractive)
@@ -568,7 +568,7 @@ internal sealed class StatementExecutor(
     private static bool IsQuery(RunningStatement run) =>
         run.Kind != InteractiveStatementKind.Write && new StatementShape(run.Statement.Sql).Verb == "SELECT";
 
-    /// <summary>The summary is not enough, because SQLite compiles inserts when a statement first uses an R-Tree.</summary>
+    /// <summary>Whether a statement frees space. The summary can mislead, because the first use of an R-Tree compiles inserts.</summary>
     private static bool FreesSpace(PreparedStatement statement) =>
         statement.Summary.Operation == "DELETE"
         || statement.Summary == StatementSummary.Vacuum
@@ -581,7 +581,7 @@ internal sealed class StatementExecutor(
     }
 
     /// <summary>What is known about a statement on its way from <see cref="Run"/> to <see cref="Finish"/>.</summary>
-    /// <param name="RowidBefore">SQLite's last inserted rowid before it.</param>
+    /// <param name="RowidBefore">SQLite's last inserted rowid before the statement.</param>
     private sealed record RunningStatement(Statement Statement, SeedOrdinals Ordinals, RowObserver? Observer, long RowidBefore)
     {
         public InteractiveStatementKind Kind = InteractiveStatementKind.Control;
@@ -591,10 +591,10 @@ internal sealed class StatementExecutor(
         public StatementResult? Result;
         public Failure? Failure;
 
-        /// <summary>Whether it is <see cref="TransactionContext.Failed"/>.</summary>
+        /// <summary>Whether the statement is the placeholder <see cref="TransactionContext.Failed"/>.</summary>
         public bool StandsForFailure => Statement.Sql.Length == 0;
 
-        /// <summary>The table into which it inserts rows, or null.</summary>
+        /// <summary>The table into which the statement inserts rows, or null.</summary>
         public string? InsertedTable =>
             Prepared is { Kind: StatementKind.RowWrite, Summary.Operation: "INSERT" } ? Prepared.Summary.Table : null;
     }

@@ -10,7 +10,7 @@ namespace DistDb.Node.Database.Writes;
 /// </summary>
 internal sealed class StatisticsTable(Connection connection, WriterSchema schema)
 {
-    /// <summary>The rows of each index that are examined, as in <c>PRAGMA optimize</c>. The others are only counted.</summary>
+    /// <summary>The number of rows to examine in each index, as in <c>PRAGMA optimize</c>. The remaining rows are only counted.</summary>
     private const int AnalysisLimit = 2000;
 
     /// <summary>Returns the number of rows that a table had when it was analyzed; nothing if it never was.</summary>
@@ -39,7 +39,7 @@ internal sealed class StatisticsTable(Connection connection, WriterSchema schema
             return [];
         }
 
-        // The flags select all tables, not only those that this connection has queried, and only list them.
+        // The flags select all tables, not only those that this connection has queried, and list them without analyzing them.
         var listed = connection
             .ReadTexts("PRAGMA main.optimize(0x10003)")
             .Select(sql => new SqlTokens(sql[ListedPrefix.Length..]).Take().Text);

@@ -3,10 +3,10 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>What the cluster stores about a token. The token itself is not stored.</summary>
-/// <param name="Databases">The databases that it gives access to; empty for all.</param>
+/// <param name="Databases">The databases that the token gives access to; empty for all.</param>
 /// <param name="CreatedMs">The time of the log entry that created it, in milliseconds since 1970 UTC.</param>
 /// <param name="ExpiresMs">When it expires, by the clock of the node that checks it; null for never.</param>
-/// <param name="Hash">Its SHA-256.</param>
+/// <param name="Hash">The SHA-256 hash of the token.</param>
 internal sealed record StoredToken(
     string Name,
     TokenRole Role,
@@ -19,19 +19,19 @@ internal sealed record StoredToken(
     /// <summary>Bytes of the hash that make up the <see cref="Id"/>.</summary>
     public const int IdBytes = 16;
 
-    /// <summary>The most <see cref="Databases"/> of a token.</summary>
+    /// <summary>The maximum number of <see cref="Databases"/> in a token.</summary>
     public const int DatabasesMax = 100;
 
     private const int NameLengthMax = 64;
 
-    /// <summary>See <see cref="Caller.TokenId"/>. Each creation generates another token, so the hash identifies it.</summary>
+    /// <summary>See <see cref="Caller.TokenId"/>. Every token is newly generated, so its hash identifies it.</summary>
     public string Id { get; } = IdOf(Hash.Span);
 
     /// <inheritdoc cref="SharedLimit.ShareOf"/>
     public string? Share => SharedLimit.ShareOf(Id, Role);
 
     /// <summary>
-    /// Whether it may exceed the default time limits. A tenant may not, because long statements use up resources that all tenants share.
+    /// Whether the token may exceed the default time limits. Tenants may not, because long statements use up shared resources.
     /// </summary>
     public bool MayTakeLong => Role >= TokenRole.Schema && Databases.Count == 0;
 
@@ -50,13 +50,13 @@ internal sealed record StoredToken(
     /// <summary>The token that another cluster has described with <see cref="ToArriving"/>.</summary>
     public static StoredToken Of(Arrival.Token token) => Of(token.Creation, token.TimeMs);
 
-    /// <summary>Describes it for another cluster, where it expires at the same time.</summary>
+    /// <summary>Describes the token for another cluster, where it expires at the same time.</summary>
     public Arrival.Token ToArriving() => new(new(Name, Role, Databases, ExpiresMs - CreatedMs, Hash, MustBeFirst: false), CreatedMs);
 
     /// <summary>Whether this is an admin token that never expires. A cluster that has tokens always has such a token.</summary>
     public bool IsLasting => Role == TokenRole.Admin && ExpiresMs is null;
 
-    /// <summary>The rule that it violates, without a full stop, or null. The same rules apply to the API, backups and moves.</summary>
+    /// <summary>The rule that the token violates, without a final period, or null. The API, backups and moves use the same rules.</summary>
     public string? FindFault() =>
         Name is not { Length: > 0 and <= NameLengthMax }
         || !char.IsAsciiLetterOrDigit(Name[0])
@@ -76,10 +76,10 @@ internal sealed record StoredToken(
     /// <summary>Whether it has expired.</summary>
     public bool HasExpired(DateTimeOffset now) => now.ToUnixTimeMilliseconds() >= ExpiresMs;
 
-    /// <summary>Whether it gives access to the database that currently has this name. A drop removes the name from all tokens.</summary>
+    /// <summary>Whether the token gives access to the database that now has this name. A drop removes the name from all tokens.</summary>
     public bool MayUse(string database) => Databases.Count == 0 || Databases.Contains(database);
 
-    /// <summary>The error for a database that it gives no access to.</summary>
+    /// <summary>The error for a database that the token does not give access to.</summary>
     public Failure RefusalOf(string database) =>
         new(
             FailureCode.Forbidden,

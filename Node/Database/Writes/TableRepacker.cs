@@ -14,7 +14,7 @@ internal sealed class TableRepacker(Connection connection)
 {
     private const string SavedIndexes = $"temp.{InternalSchema.Prefix}indexes";
 
-    /// <summary>The indexes of constraints have no statement, and SQLite cannot load their table without them.</summary>
+    /// <summary>Excludes the indexes of constraints, which have no SQL, because SQLite cannot load their table without them.</summary>
     private const string DeclaredIndexes = "FROM main.sqlite_master WHERE type = 'index' AND sql IS NOT NULL";
 
     /// <summary>
@@ -27,7 +27,7 @@ internal sealed class TableRepacker(Connection connection)
     {
         var (capture, foreignKeys, automerge) = (connection.Capture, connection.EnforcesForeignKeys, connection.AutomergeWasSet);
 
-        // The rows stay the same, so nothing may react to them.
+        // The rows stay the same, so change capture, foreign keys and triggers must not react to them.
         (connection.Capture, connection.EnforcesForeignKeys) = (null, false);
         connection.EnableTriggers(false);
         connection.HasUsedTemporaryTables = true;
@@ -100,7 +100,7 @@ internal sealed class TableRepacker(Connection connection)
 
     private List<(string Name, string[] Statements)> Plan()
     {
-        // Inserts would raise counters of AUTOINCREMENT that a client has lowered.
+        // The inserts would raise AUTOINCREMENT counters that a client has lowered, so save and restore the counters.
         var (saveCounters, restoreCounters) =
             connection.ReadTexts("SELECT name FROM main.sqlite_master WHERE name = 'sqlite_sequence'").Count > 0
                 ? Copy("main.sqlite_sequence", ["rowid", "name", "seq"], $"temp.{InternalSchema.Prefix}counters")

@@ -91,8 +91,8 @@ internal sealed class TokenSet
     }
 
     /// <summary>
-    /// Selects the tokens of a backup that can be added to these. A token that the operator has given to the new cluster takes precedence
-    /// over one with the same name. One with the same secret is left out too, because revoking either would leave the secret valid.
+    /// Selects the tokens of a backup that can be added to this set. A token of the new cluster takes precedence over a restored token with
+    /// the same name. A restored token with the same secret is left out too, because revoking either token would leave the secret valid.
     /// </summary>
     public List<StoredToken> SelectNew(IEnumerable<Arrival.Token> restored)
     {
@@ -100,7 +100,7 @@ internal sealed class TokenSet
         return [.. restored.Select(StoredToken.Of).Where(t => names.Add(t.Name) && ids.Add(t.Id))];
     }
 
-    /// <summary>The tokens after a committed operation. A database that has moved away counts as dropped; expired ones stay.</summary>
+    /// <summary>The tokens after a committed operation. A database that moved away counts as dropped; expired tokens are kept.</summary>
     /// <param name="operation">Null for a write of statements.</param>
     /// <param name="batch">The operation's entry.</param>
     public TokenSet After(Operation? operation, WriteBatch batch) =>
@@ -121,7 +121,7 @@ internal sealed class TokenSet
     public StoredToken? Find(ReadOnlySpan<byte> hash) =>
         FindById(StoredToken.IdOf(hash)) is { } token && CryptographicOperations.FixedTimeEquals(token.Hash.Span, hash) ? token : null;
 
-    /// <summary>In native builds, LINQ's <c>Skip</c> may visit all earlier items.</summary>
+    /// <summary>The items from a position on. In native builds, LINQ's <c>Skip</c> may visit all earlier items.</summary>
     internal static IEnumerable<T> Tail<T>(IReadOnlyList<T> list, int first) =>
         Enumerable.Range(first, list.Count - first).Select(i => list[i]);
 
@@ -143,7 +143,7 @@ internal sealed class TokenSet
 
         public int Count => entries.Count;
 
-        // An entry without a token is never found, and precedes all with its key.
+        // An entry without a token is never found, and sorts before all entries with the same key.
         public int CountBelow(TKey key) => ~entries.IndexOf((key, null));
 
         public StoredToken? FindFrom(TKey key) =>

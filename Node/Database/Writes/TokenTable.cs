@@ -46,7 +46,7 @@ internal sealed class TokenTable(Connection connection) : IDisposable
     /// <summary>The tokens as of the last commit.</summary>
     public TokenSet Committed { get; private set; } = TokenSet.Empty;
 
-    /// <summary>Reads the tokens when the content is new.</summary>
+    /// <summary>Loads the tokens after the file was opened.</summary>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public void Read()
     {
@@ -97,7 +97,7 @@ internal sealed class TokenTable(Connection connection) : IDisposable
     /// <summary>Adds tokens, and deletes a few that have expired.</summary>
     /// <param name="tokens">The tokens, with the times of their creation.</param>
     /// <param name="entry">The open entry.</param>
-    /// <param name="isLeaving">Whether a database is being moved away. That would fail if it lost a token meanwhile.</param>
+    /// <param name="isLeaving">Returns whether a database is being moved away. Deleting one of its tokens would fail the move.</param>
     /// <returns>The first token that was not added, and why; or null. The caller then rolls back.</returns>
     /// <exception cref="StorageFailedException">The file cannot be written.</exception>
     public (string Name, Failure Reason)? Add(IReadOnlyList<Arrival.Token> tokens, EntryContext entry, Func<string, bool> isLeaving)
@@ -110,7 +110,7 @@ internal sealed class TokenTable(Connection connection) : IDisposable
         current = current.Except(names);
         foreach (var token in tokens)
         {
-            // An operator who has lost all admin tokens needs a new one to revoke others.
+            // Permanent admin tokens are exempt from the limit: an operator who has lost them all needs a new one to revoke others.
             var stored = StoredToken.Of(token);
             if (FindRefusal(token.Creation, current, stored.IsLasting ? int.MaxValue : CountMax) is { } refusal)
             {

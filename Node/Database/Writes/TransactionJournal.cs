@@ -44,7 +44,7 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
                 + "failed or was not confirmed. It was rolled back; discard what it has read, and run it again from the beginning."
         );
 
-    /// <summary>Its time and random seed. The time advances when its statements are repeated after other writes.</summary>
+    /// <summary>The transaction's time and random seed. The time advances when the statements are repeated after other writes.</summary>
     public TransactionContext Context { get; set; } = context;
 
     public TransactionRules Rules => rules;
@@ -52,19 +52,19 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
     /// <summary>The entry up to which the database was applied when the statements last had the results that the client saw.</summary>
     public long Position { get; set; }
 
-    /// <summary>Whether its results must be compared even if the database has no entry after <see cref="Position"/>.</summary>
+    /// <summary>Whether the results must be compared even if the database has no entry after <see cref="Position"/>.</summary>
     public bool MustCompare { get; private set; }
 
-    /// <summary>Whether it has had the write lock, so that it fails if the database has an entry after <see cref="Position"/>.</summary>
+    /// <summary>Whether the transaction got the write lock. If so, a write by others after <see cref="Position"/> fails it.</summary>
     public bool IsPinned { get; private set; }
 
-    /// <summary>Whether its client has seen the content at <see cref="Position"/> on another node, even while it has no steps.</summary>
+    /// <summary>Whether the client has seen the data at <see cref="Position"/> on another node, even if there are no steps yet.</summary>
     public bool IsResumed { get; init; }
 
-    /// <summary>The finished transaction of its group on top of which it runs, or null.</summary>
+    /// <summary>The finished transaction of the same group on whose uncommitted changes this transaction runs, or null.</summary>
     public TransactionJournal? Predecessor { get; set; }
 
-    /// <summary>The idempotency key of its commit, once other transactions may run on top of it; otherwise null.</summary>
+    /// <summary>The commit's idempotency key, once other transactions may run on top of this transaction; otherwise null.</summary>
     public string? CommitKey { get; set; }
 
     /// <summary>
@@ -74,13 +74,13 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
     /// </summary>
     public bool MustCommitAlone { get; set; }
 
-    /// <summary>The master if the client has sent one of the statements to it; otherwise null.</summary>
+    /// <summary>The master's node id, if the client has sent one of the statements to the master; otherwise null.</summary>
     public int? Master { get; set; }
 
     /// <summary>The statements whose results matter, in order.</summary>
     public IReadOnlyList<JournalStep> Steps => _steps;
 
-    /// <summary>The statements that restore its effects and settings: see <see cref="TransactionContext"/>.</summary>
+    /// <summary>The statements that reproduce the transaction's changes and settings; see <see cref="TransactionContext"/>.</summary>
     public IEnumerable<Statement> Statements => _steps.Select(step => step.Logged).OfType<Statement>();
 
     /// <summary>The number of <see cref="Statements"/>.</summary>
@@ -115,10 +115,10 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
     /// <summary>The position of the step whose result has changed, or null.</summary>
     public int? ConflictPosition { get; private set; }
 
-    /// <summary>The random numbers of the next statement.</summary>
+    /// <summary>The ordinals that seed the random numbers of the next statement.</summary>
     internal SeedOrdinals NextOrdinals => OrdinalsOf(StatementCount, _readCount);
 
-    /// <summary>The reads of a pinned transaction are never compared again, unless it must leave a group.</summary>
+    /// <summary>Whether reads must be kept. A pinned transaction's reads are only compared again if it must leave a group.</summary>
     private bool NeedsReads => !IsPinned || Predecessor is not null;
 
     /// <summary>On the leader, the journal that arrived with a commit. It can be compared and committed, but not continued.</summary>
@@ -133,10 +133,10 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
             IsPinned = commit.Lock is not null,
         };
 
-    /// <summary>The random numbers of a statement that follows this many logged ones, and this many reads.</summary>
+    /// <summary>The ordinals that seed a statement which follows the given numbers of logged statements and reads.</summary>
     internal static SeedOrdinals OrdinalsOf(int statementCount, int readCount) => new(statementCount, int.MaxValue - 1 - readCount);
 
-    /// <summary>The journal for the leader.</summary>
+    /// <summary>Converts the journal into a commit request for the leader.</summary>
     public CommitRequest ToCommit() => new(Context, rules, _steps.ToArray(), Effect, Position, Protocol) { Master = Master };
 
     /// <summary>Adds a read that a snapshot has answered.</summary>
@@ -199,14 +199,14 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
         JournalStep.DigestOf(result, failure, withId: !rules.HidesIds && kind == InteractiveStatementKind.Write);
 
     /// <summary>Notes that all steps had the same results on different content.</summary>
-    /// <param name="steps">The steps, with the rowids that they had there.</param>
+    /// <param name="steps">The steps, with the rowids from that execution.</param>
     /// <param name="lastInsertId">The last rowid that they have inserted.</param>
     /// <param name="rowid">The connection's last inserted rowid after them.</param>
     internal void Confirm(List<JournalStep> steps, long lastInsertId, long? rowid) =>
         (MustCompare, _steps, Effect, _rowid) = (false, steps, Effect with { LastInsertId = lastInsertId }, rowid);
 
     /// <summary>
-    /// Forgets the reads if nothing can need them again, so that they neither count towards its size nor go to the leader.
+    /// Drops the reads if they will never be compared again, so that they neither count towards the size limit nor go to the leader.
     /// </summary>
     internal void DropUnneededReads()
     {
@@ -260,5 +260,5 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
 /// <summary>The result of a statement in an interactive transaction.</summary>
 /// <param name="Result">Its result if it succeeded.</param>
 /// <param name="Failure">The error if it failed.</param>
-/// <param name="IsOver">Whether the whole transaction was rolled back with it.</param>
+/// <param name="IsOver">Whether the whole transaction has been rolled back.</param>
 internal readonly record struct StepOutcome(StatementResult? Result, Failure? Failure, bool IsOver = false);

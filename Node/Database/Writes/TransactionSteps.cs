@@ -3,7 +3,7 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// Executes the statements of an open interactive transaction, for its client or again (docs/adr/0061). It has no state:
+/// Executes the statements of an open interactive transaction, for the first time or as a repetition (docs/adr/0061). It has no state:
 /// <see cref="DatabaseWriter"/> has begun a savepoint for the transaction, and rolls the savepoint back if a result says that the
 /// transaction is over.
 /// </summary>
@@ -31,7 +31,7 @@ internal sealed class TransactionSteps(Connection connection, WriterTransaction 
         return outcome;
     }
 
-    /// <summary>Executes the statements for the log on the content on which they have succeeded before.</summary>
+    /// <summary>Executes the statements to be logged again, on the same data on which they succeeded before.</summary>
     /// <param name="rights">Provides the interruption token.</param>
     /// <returns>Why that failed, or null.</returns>
     public Failure? Repeat(TransactionJournal transaction, WriteRights rights)
@@ -55,7 +55,7 @@ internal sealed class TransactionSteps(Connection connection, WriterTransaction 
     /// <summary>Executes all steps on new content, and compares their results with those that the client saw.</summary>
     /// <param name="timeMs">The time of the content's last entry, in milliseconds since 1970 UTC.</param>
     /// <param name="rights">Provides the interruption token, and the limit on result bytes for each statement.</param>
-    /// <param name="limit">The time limit for all of them.</param>
+    /// <param name="limit">The time limit for all steps together.</param>
     /// <returns>Why that failed, or null.</returns>
     public Failure? Compare(TransactionJournal transaction, long timeMs, WriteRights rights, TimeSpan limit)
     {

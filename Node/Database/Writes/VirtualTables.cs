@@ -5,8 +5,8 @@ using DistDb.Node.Database.Statements;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// The virtual tables of the writer's current schema. Makes what full-text tables store depend only on the log, and keeps their work
-/// within the client's statement, which has limits and can still fail.
+/// The virtual tables of the writer's current schema. This class ensures that what full-text tables store depends only on the log, and that
+/// they do their work during the client's statement, which has limits and can still fail.
 /// </summary>
 internal sealed class VirtualTables
 {
@@ -69,7 +69,7 @@ internal sealed class VirtualTables
         switch (_prepared.Contains(table) ? null : _modules[table])
         {
             case "fts5":
-                // Otherwise 'rebuild' would store a counter that FTS5 has not read yet. It must also work if this query fails.
+                // This query makes FTS5 read a counter that 'rebuild' stores. Its errors are ignored, so that 'rebuild' still works.
                 _ = _connection.FindQueryError($"SELECT 1 FROM main.{SqlName.Quote(table)}('\"\"')");
                 break;
             case "fts3" when _connection.ReadTexts(FindForeignStatistics, table) is [var foreign]:
@@ -104,14 +104,14 @@ internal sealed class VirtualTables
         return _connection.RunForClient("SAVEPOINT flush") ?? _connection.RunForClient("RELEASE flush");
     }
 
-    /// <summary>Only an imported file can contain this setting. FTS3 creates its statistics only when it needs them.</summary>
+    /// <summary>Whether automerge is stored as on, as only in an imported file. FTS3 creates its statistics only when needed.</summary>
     private bool HasStoredAutomerge(string table) =>
         $"SELECT 1 FROM main.{SqlName.Quote(table + "_stat")} WHERE id = 2 AND value <> 0" is var find
         && _connection.FindCompileError(find) is null
         && _connection.ReadTexts(find).Count > 0;
 
     /// <summary>
-    /// FTS3 and FTS4 would merge in the commit, when the entry is already in the log. They still do when a level of the index is full.
+    /// FTS3 and FTS4 would otherwise merge during the commit, when the entry is already in the log. Full index levels are still merged.
     /// </summary>
     private Failure? TurnAutomergeOff(string table) =>
         _connection.RunForClient($"INSERT INTO main.{SqlName.Quote(table)}({SqlName.Quote(table)}) VALUES ('automerge=0')");

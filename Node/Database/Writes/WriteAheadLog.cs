@@ -21,27 +21,27 @@ internal sealed class WriteAheadLog(Connection connection)
     private const int RoundMs = 50;
 
     /// <summary>
-    /// The first round ends the reads of older commits, so that the checkpoint can complete. The second ends those that began meanwhile.
-    /// Reads that begin after the checkpoint do not use the log, so the third succeeds unless another program reads.
+    /// The first round ends the reads of older commits, so that the checkpoint can complete. The second ends the reads that began during
+    /// the first. Reads that begin after the checkpoint do not use the log, so the third succeeds unless another program is reading.
     /// </summary>
     private const int RestartRounds = 3;
 
     /// <summary>
-    /// The pages in the log at which a commit also does a checkpoint, which delays it. With SQLite's default of 1,000, that is more than
-    /// one write in a hundred. It is random, so that the nodes do not all checkpoint at the same entry, which would slow down every
-    /// majority.
+    /// The log size, in pages, at which a commit also runs a checkpoint. That delays the commit, and with SQLite's default of 1,000 it
+    /// would delay more than one write in a hundred. The size is random, so that the nodes do not all checkpoint at the same entry, which
+    /// would slow down every majority.
     /// </summary>
     private readonly int _checkpointPages = 3_000 + (int)connection.Runtime.NextRandom(2_000);
 
-    // The log's size at its first checkpoint since it began, and the excess from which the next restart is counted.
+    // The log's size at the first checkpoint since it last restarted, and the excess from which the next restart attempt is counted.
     private (long RestartCount, long Bytes)? _due;
     private long _triedAtBytes;
 
-    // Whether the log has pages from before the connection was opened, and whether the file has all its pages.
+    // Whether the log has pages from before the connection was opened, and whether all its pages were copied to the database file.
     private bool _isInherited = connection.Meter.WalBytes > 0;
     private bool _isCopied;
 
-    /// <summary>The size of its file. Thread safe.</summary>
+    /// <summary>The size of the log's file. Thread safe.</summary>
     public long ByteCount => connection.Meter.WalBytes;
 
     /// <summary>Whether reads have kept the log from restarting for so long that <see cref="Restart"/> is due.</summary>
@@ -53,10 +53,10 @@ internal sealed class WriteAheadLog(Connection connection)
     /// </summary>
     public bool IsTooLarge => ExcessBytes >= connection.Meter.CommittedBytes || ThreatensDisk;
 
-    /// <summary>Whether the disk has little room left for it, so that even backups, snapshots and comparisons must end.</summary>
+    /// <summary>Whether the disk has so little room left for the log that even backups, snapshots and comparisons must end.</summary>
     public bool ThreatensDisk => ExcessBytes >= connection.Disk.Room.BytesFor(DiskUse.Temporary);
 
-    /// <summary>Whether its file is larger than it needs to be. On a disk that is nearly full, any size is.</summary>
+    /// <summary>Whether the log's file is larger than it needs to be. On a nearly full disk, any size is too large.</summary>
     public bool HasUnusedSpace =>
         connection.Meter.WalBytes > (connection.Disk.Room.BytesFor(DiskUse.Temporary) > 0 ? connection.WalBytesKept : 0);
 
@@ -73,7 +73,7 @@ internal sealed class WriteAheadLog(Connection connection)
     /// <summary>The bytes that were added since the log should have restarted. A single large write does not count as excess.</summary>
     private long ExcessBytes => _due is var (count, bytes) && count == connection.Meter.RestartCount ? UsedBytes - bytes : 0;
 
-    /// <summary>Does a checkpoint if one is due. SQLite's automatic ones would ignore a failed sync.</summary>
+    /// <summary>Runs a checkpoint after a commit if one is due. SQLite's automatic checkpoints would ignore a failed sync.</summary>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public void Committed()
     {
@@ -103,7 +103,7 @@ internal sealed class WriteAheadLog(Connection connection)
         return _isCopied = connection.Checkpoint(truncateWithinMs: HasUnusedSpace ? 0 : null);
     }
 
-    /// <summary>Lets the connection be closed without a sync. Returns whether the log stays, because the file lacks some of it.</summary>
+    /// <summary>Prepares to close the connection without a sync. Returns whether the log is kept because it has uncopied pages.</summary>
     public bool KeepAtClose()
     {
         var stays = HasUncopiedPages;
@@ -120,7 +120,7 @@ internal sealed class WriteAheadLog(Connection connection)
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public void Restart(Func<Action>? markReads)
     {
-        // Reads that were ended may need longer than the rounds on a busy machine, so the next attempt then comes sooner.
+        // On a busy machine, aborted reads may take longer to finish than the rounds last, so the next attempt comes sooner.
         _triedAtBytes = ExcessBytes - (markReads is null ? 0 : connection.WalBytesKept * 3 / 4);
         for (var round = 1; round <= (markReads is null ? 1 : RestartRounds); round++)
         {

@@ -10,7 +10,7 @@ namespace DistDb.Node.Database.Writes;
 /// stores the results of writes with an idempotency key, and the receipts of offline writes. The caller ensures that an entry is open.
 /// </summary>
 /// <param name="savepoint">Contains the current write.</param>
-/// <param name="operations">Null unless this is the cluster's file, which alone gets operations.</param>
+/// <param name="operations">Null unless this is the cluster's file, the only file that executes operations.</param>
 /// <param name="size">Limits the size of the database.</param>
 internal sealed class WriteExecutor(
     Connection connection,
@@ -133,8 +133,8 @@ internal sealed class WriteExecutor(
         }
         catch (StorageFailedException e) when (e.IsInternalError && e.SqliteCode == SqliteErrors.CorruptVirtualTable)
         {
-            // Any other internal error is a bug, and stops the database. If it were a result, two followers with that bug would agree to
-            // leave out an acknowledged write.
+            // Any other internal error is a bug, and stops the database. If it counted as the write's result, two followers with that bug
+            // would agree to leave out an acknowledged write.
             return new WriteOutcome.Failed(transaction.Reject(e));
         }
     }
@@ -151,7 +151,7 @@ internal sealed class WriteExecutor(
         _receipts.Dispose();
     }
 
-    /// <summary>The stored result for a write's idempotency key; null if it has none, or a new one.</summary>
+    /// <summary>The stored result for a write's idempotency key; null if the write has no key, or the key is new.</summary>
     private WriteOutcome? FindRequest(EntryContext entry, WriteCommand command) =>
         command.IdempotencyKey is null ? null : _requests.Find(command, entry);
 
@@ -161,7 +161,7 @@ internal sealed class WriteExecutor(
             : GeneratedKeys.Compare(command, results, "It was already executed with this result, by another request with the same id.");
 
     /// <summary>Stores a write's results if it has an idempotency key.</summary>
-    /// <param name="hash">What the stored results add to the write's hash. A retry may get them from any node.</param>
+    /// <param name="hash">The stored results' part of the write's hash. They must match, because any node may answer a retry.</param>
     /// <returns>Why the write must fail, or null.</returns>
     private Failure? Remember(EntryContext entry, WriteCommand command, StatementResult[] results, long bytesMax, out ulong hash)
     {

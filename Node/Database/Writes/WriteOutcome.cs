@@ -18,16 +18,16 @@ internal abstract record WriteOutcome
         /// <summary>The statements that are logged instead of the write's own statements; null to log the write's own.</summary>
         public IReadOnlyList<Statement>? Logged { get; init; }
 
-        /// <summary>Whether it is a transaction whose statements only read.</summary>
+        /// <summary>Whether the write is a transaction whose statements only read.</summary>
         public bool OnlyReads { get; init; }
 
-        /// <summary>The tables and views that it may use; empty without <see cref="WriteRights.FindsKeys"/>.</summary>
+        /// <summary>The tables and views that the write may use; empty without <see cref="WriteRights.FindsKeys"/>.</summary>
         public IReadOnlyList<UsedTable> Tables { get; init; } = [];
     }
 
     /// <summary>The write was already executed earlier under the same idempotency key; nothing was done now.</summary>
     /// <param name="Results">The results of that execution.</param>
-    /// <param name="Index">Its log entry; the open one if the first copy is in the same batch.</param>
+    /// <param name="Index">The log entry of that execution; the open entry if it is in the same batch.</param>
     public sealed record Duplicate(IReadOnlyList<StatementResult> Results, long Index) : WriteOutcome;
 
     /// <summary>

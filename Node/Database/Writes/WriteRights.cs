@@ -4,7 +4,7 @@ using DistDb.Node.Disk;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>The permissions and limits of a write.</summary>
-/// <param name="MayChangeSchema">Whether it may change the schema, because it comes from the master.</param>
+/// <param name="MayChangeSchema">Whether the write may change the schema, because it comes from the master.</param>
 /// <param name="ResultBytesMax">Bytes of memory reserved for its result rows.</param>
 internal readonly record struct WriteRights(bool MayChangeSchema, TokenRole Role = TokenRole.Admin, long ResultBytesMax = long.MaxValue)
 {
@@ -13,21 +13,21 @@ internal readonly record struct WriteRights(bool MayChangeSchema, TokenRole Role
     /// </summary>
     public WriteEffect? Expected { get; init; }
 
-    /// <summary>Counts the rows of a statement while they are collected; null if <see cref="ResultBytesMax"/> is reserved.</summary>
+    /// <summary>Reserves memory for rows as they are collected; null if <see cref="ResultBytesMax"/> is already reserved.</summary>
     public MemoryReservation? ResultMemory { get; init; }
 
-    /// <summary>Whether it is executed on a tentative copy, where epochs do not apply, and it leaves no receipt.</summary>
+    /// <summary>Whether the write runs on a tentative copy, where epochs do not apply and no receipt is stored.</summary>
     public bool IsTentative { get; init; }
 
-    /// <summary>Whether the results of all its inserts get their <see cref="StatementResult.Keys"/>.</summary>
+    /// <summary>Whether the results of all inserts include their <see cref="StatementResult.Keys"/>.</summary>
     public bool FindsKeys { get; init; }
 
-    /// <summary>Returns the current room of the fullest follower that must be able to apply it, or null.</summary>
+    /// <summary>Returns the free disk space of the fullest follower that must be able to apply the write, or null.</summary>
     public Func<DiskRoom?>? FollowerRoom { get; init; }
 
     /// <summary>
-    /// Counts its bytes in the log for the archive, and returns why they do not fit; null without an archive. The use is
-    /// <see cref="DiskUse.Write"/> or <see cref="DiskUse.Cleanup"/>.
+    /// Counts the write's log bytes against the space for the archive, and returns an error if they do not fit; null without an archive.
+    /// The use is <see cref="DiskUse.Write"/> or <see cref="DiskUse.Cleanup"/>.
     /// </summary>
     public Func<long, DiskUse, DiskFullException?>? TakeArchiveRoom { get; init; }
 
@@ -36,10 +36,10 @@ internal readonly record struct WriteRights(bool MayChangeSchema, TokenRole Role
     /// </summary>
     public long? LogTimeMs { get; init; }
 
-    /// <summary>Ends its time limit early.</summary>
+    /// <summary>Interrupts the write before its time limit.</summary>
     public CancellationToken Interruption { get; init; }
 
-    /// <summary>Whether its client needs no rows. They are then only collected to be stored with an idempotency key.</summary>
+    /// <summary>Whether the client needs no rows. If so, rows are only collected to be stored with an idempotency key.</summary>
     public bool DiscardsRows { get; init; }
 
     /// <summary>

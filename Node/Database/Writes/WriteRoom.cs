@@ -5,15 +5,15 @@ using DistDb.Node.Disk;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// Executes work that may still be refused, within the room of this node's disk and that of a majority (ADR 40). A commit cannot be
-/// refused, because the entry is in the log by then. So everything that it needs must be counted here.
+/// Runs work that may still be refused, within the free disk space of this node and of a majority (ADR 40). A commit cannot be refused,
+/// because its entry is already in the log, so all the space that the commit needs must be counted here.
 /// </summary>
 internal sealed class WriteRoom(Connection connection, WriterTransaction transaction, SizeLimit size)
 {
     /// <summary>
-    /// SQLite keeps up to 8 MiB of changed pages in memory, and each may cost twice. With four times that left, the commit is sure to fit
-    /// together with the commits of other lanes. With less room, the pages are written early, which is slower, but ensures that they are
-    /// counted.
+    /// SQLite keeps up to 8 MiB of changed pages in memory, and each may need twice its size on disk. With four times that much free, the
+    /// commit is sure to fit together with the commits of other lanes. With less free space, the pages are written early, which is slower,
+    /// but ensures that they are counted.
     /// </summary>
     private const long AmpleBytes = 64 << 20;
 
@@ -30,14 +30,14 @@ internal sealed class WriteRoom(Connection connection, WriterTransaction transac
 
     /// <summary>Executes a new write, or statements of an interactive transaction.</summary>
     /// <param name="rights">Provides the free disk space of the majority.</param>
-    /// <param name="run">Executes it. Returns the bytes that it adds to the log; null if it will not be committed now.</param>
+    /// <param name="run">Executes the write. Returns the bytes that it adds to the log; null if it will not be committed now.</param>
     /// <returns>Why it does not fit, or null. If it does not fit, the whole SQLite transaction was rolled back.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public Failure? Run(WriteRights rights, Func<long?> run)
     {
         var meter = connection.Meter;
 
-        // An outbox must leave room to be submitted, or its node would wait forever.
+        // Offline writes must leave enough space for the outbox to be submitted, or the node would wait forever.
         using var scope = new DiskScope(rights.IsTentative ? DiskUse.Temporary : DiskUse.Write)
         {
             // The follower needs room for the open transactions of other databases too.

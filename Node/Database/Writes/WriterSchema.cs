@@ -58,8 +58,8 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     public VirtualTables VirtualTables => _virtualTables ??= new(connection);
 
     /// <summary>
-    /// Checks the schema for definitions with which writes can fail inside SQLite. Only a file from outside can contain one.
-    /// Then clients can only read, and foreign keys are not enforced, so that internal writes succeed.
+    /// Checks the schema for definitions that can make writes fail inside SQLite. Only an imported file can contain such a definition. If
+    /// there is one, clients can only read, and foreign keys are not enforced, so that internal writes succeed.
     /// </summary>
     public void Check()
     {
@@ -69,7 +69,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
         connection.EnforcesForeignKeys = foreignKeys && Fault is null;
     }
 
-    /// <summary>SQLite's counter of changes of the schema that a statement of this kind changes.</summary>
+    /// <summary>Reads SQLite's version counter for the schema, main or temporary, that a statement of this kind changes.</summary>
     public long ReadVersion(StatementKind kind = StatementKind.Schema)
     {
         using var read = connection.CreateInternal($"PRAGMA {(kind == StatementKind.TemporarySchema ? "temp" : "main")}.schema_version");
@@ -92,9 +92,9 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     }
 
     /// <summary>
-    /// Must be called before a commit. A table with <c>contentless_delete</c> still counts rows without a token as pending after it, and
-    /// adds them to its next segment (findings/sqlite-fts5-state-in-connection.sh). A replica that was restarted in between would store
-    /// another number. Rolling back an empty savepoint resets that count, and costs much less than opening the table again.
+    /// Must be called before a commit. A table with <c>contentless_delete</c> still counts rows without a token as pending afterwards, and
+    /// adds them to its next segment (findings/sqlite-fts5-state-in-connection.sh). A replica that was restarted in between would store a
+    /// different count. Rolling back an empty savepoint resets the count, and costs much less than opening the table again.
     /// </summary>
     public void DiscardPendingRows()
     {
@@ -105,7 +105,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
             _endFlush.Run();
             _hasWrittenContentless = false;
 
-            // If a virtual table has just created a table of its own, the rollback has also closed all of them.
+            // If a virtual table has just created a table of its own, the rollback has also closed all virtual tables.
             _virtualTables?.OnClosed();
         }
     }
@@ -125,7 +125,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     {
         ClearCaches();
 
-        // First, because the other checks use names that a temporary table could hide.
+        // This must be first, because the other checks use names that a temporary table could hide.
         if (TemporarySchema.Check(connection) is { } temporary)
         {
             return temporary;

@@ -18,10 +18,10 @@ internal sealed class WriterTransaction(Connection connection, WriteAheadLog wal
     private long? _dataVersion;
     private bool _isOpen;
 
-    // SQLite's count of changed rows at the beginning; null after a write.
+    // SQLite's count of changed rows when the transaction began; null after a write.
     private int? _totalChanges;
 
-    /// <summary>Whether nothing was changed in it, so that a rollback loses nothing.</summary>
+    /// <summary>Whether the transaction has changed nothing, so that a rollback loses nothing.</summary>
     public bool IsEmpty => _totalChanges == connection.TotalChanges;
 
     /// <summary>Notes a write, because SQLite does not count changes of the schema.</summary>
@@ -69,7 +69,7 @@ internal sealed class WriterTransaction(Connection connection, WriteAheadLog wal
         wal.Committed();
     }
 
-    /// <summary>Rolls it back, unless SQLite has already done that by itself, for example because the disk is full.</summary>
+    /// <summary>Rolls the transaction back, unless SQLite has already done so, for example because the disk is full.</summary>
     public void Rollback()
     {
         if (connection.InTransaction)
