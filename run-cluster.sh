@@ -3,7 +3,7 @@
 # Usage: run-cluster.sh <n> [--base-port PORT] [--data DIRECTORY] [--fresh] [--tls] [-- COMMAND...]
 # This script must run with the bash 3.2 and the BSD tools of macOS.
 set -euo pipefail
-# Without symbolic links: with two paths for one folder, the build misses the packages of referenced projects.
+# Without symbolic links: with two paths for one directory, the build misses the packages of referenced projects.
 root=$(cd "$(dirname "$0")" && pwd -P)
 
 fail() {
@@ -25,8 +25,8 @@ if native=$("$root/packaging/native.sh" --find); then
 fi
 
 command -v dotnet >/dev/null || fail "the build requires the .NET SDK 10 or newer; see https://dotnet.microsoft.com/download"
-# With a separate folder, other builds do not replace the files of running nodes. The compiler runs too briefly to gain from recompiling its
-# own code.
+# With a separate directory, other builds do not replace the files of running nodes. The compiler runs too briefly to gain from recompiling
+# its own code.
 echo "Building ..."
 DOTNET_NOLOGO=1 DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1 DOTNET_TieredPGO=0 DOTNET_TC_CallCountThreshold=300 \
   dotnet build "$root/DistDb.csproj" -c Release --artifacts-path "$root/artifacts/cluster" \

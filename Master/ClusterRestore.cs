@@ -176,7 +176,7 @@ internal sealed partial class ClusterRestore(
         return null;
     }
 
-    /// <summary>The node's archive, unless it is a folder that does not exist yet.</summary>
+    /// <summary>The node's archive, unless it is a directory that does not exist yet.</summary>
     private string[] ListArchives() =>
         archive is null || (archive.Location is null && !Directory.Exists(archive.Folder)) ? [] : [archive.Target];
 

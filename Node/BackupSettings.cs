@@ -92,7 +92,7 @@ internal sealed record BackupSettings(
             };
     }
 
-    /// <summary>Returns the full path of a folder, which may not exist yet, or a location in an object store.</summary>
+    /// <summary>Returns the full path of a directory, which may not exist yet, or a location in an object store.</summary>
     /// <param name="option">The name of the option, for the error.</param>
     /// <exception cref="SettingsException">It cannot be used.</exception>
     private static string CheckFolder(string option, string path)

@@ -152,7 +152,7 @@ internal static partial class NodeProcess
 
     /// <summary>
     /// If a removed node is in a StatefulSet, its next start is that of a new node. It cannot return with its old log. The operator decides
-    /// for an initial node, because a majority of these with empty folders could form another cluster.
+    /// for an initial node, because a majority of these with empty directories could form another cluster.
     /// </summary>
     private static void PrepareToRejoin(NodeSettings settings, ClusterNode node, ILogger logger)
     {

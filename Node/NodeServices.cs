@@ -41,7 +41,7 @@ internal static class NodeServices
         AddHostedServices(services, settings);
     }
 
-    /// <summary>The node, and what it needs: its folder, its secrets, its connections and its metrics.</summary>
+    /// <summary>The node, and what it needs: its directory, its secrets, its connections and its metrics.</summary>
     private static void AddNode(IServiceCollection services, NodeSettings settings)
     {
         var (location, secrets) = (settings.Location, settings.Secrets);

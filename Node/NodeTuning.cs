@@ -6,7 +6,7 @@ using DistDb.Node.Settings;
 namespace DistDb.Node;
 
 /// <summary>
-/// The records of a node's limits and times. Unlike its addresses, secrets and folders, all of their settings have defaults.
+/// The records of a node's limits and times. Unlike its addresses, secrets and directories, all of their settings have defaults.
 /// </summary>
 internal sealed record NodeTuning(HttpLimits Http, ReplicationOptions Replication, DatabaseOptions Database)
 {
@@ -20,7 +20,7 @@ internal sealed record NodeTuning(HttpLimits Http, ReplicationOptions Replicatio
             .Include(DatabaseOptions.Definitions, tuning => tuning.Database, (tuning, value) => tuning with { Database = value });
 
     /// <summary>Checks that the settings fit together, and adds what follows from them.</summary>
-    /// <param name="extensions">The folder with SQLite extensions; null or empty for none.</param>
+    /// <param name="extensions">The directory with SQLite extensions; null or empty for none.</param>
     /// <exception cref="SettingsException">A value is invalid.</exception>
     public NodeTuning Complete(string? extensions)
     {

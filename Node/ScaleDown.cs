@@ -19,7 +19,7 @@ internal sealed partial class ScaleDown(NodeSettings settings, ClusterNode node,
     /// <summary>Whether the node must leave. If so, transfers its master role. Call it while the node still accepts writes.</summary>
     public async Task<bool> PrepareAsync()
     {
-        // The initial nodes always stay: with empty folders, a majority of them could form another cluster.
+        // The initial nodes always stay: with empty directories, a majority of them could form another cluster.
         if (settings.StatefulSet is not { } set || settings.Location.IsInitial || node.HasFailed)
         {
             return false;

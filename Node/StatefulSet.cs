@@ -7,7 +7,7 @@ namespace DistDb.Node;
 
 /// <summary>The StatefulSet of Kubernetes in which this node runs. The node's id is the index of its pod.</summary>
 /// <param name="Api">The URL of Kubernetes' API.</param>
-/// <param name="ServiceAccountFolder">The folder with the pod's <c>token</c>, <c>namespace</c> and <c>ca.crt</c>.</param>
+/// <param name="ServiceAccountFolder">The directory with the pod's <c>token</c>, <c>namespace</c> and <c>ca.crt</c>.</param>
 internal sealed record StatefulSet(string Name, Uri Api, string ServiceAccountFolder)
 {
     /// <summary>Requests the desired number of pods. Reads the credentials each time, because Kubernetes renews them.</summary>

@@ -48,8 +48,8 @@ internal static class WebServer
     /// <param name="configureProcess">Adds what affects the whole process, such as logging.</param>
     public static WebApplication Build(NodeSettings settings, Action<WebApplicationBuilder> configureProcess)
     {
-        // Use an empty builder. The standard ones read settings from the working folder and ASP.NET's environment variables, and watch all
-        // subfolders.
+        // Use an empty builder. The standard ones read settings from the working directory and ASP.NET's environment variables, and watch
+        // all subdirectories.
         var builder = WebApplication.CreateEmptyBuilder(new());
         builder.WebHost.UseKestrelCore().UseKestrelHttpsConfiguration().ConfigureKestrel(kestrel => Configure(kestrel, settings));
         builder.Services.AddRoutingCore();

@@ -3,7 +3,7 @@ using DistDb.Node.Platform;
 namespace DistDb.Tools;
 
 /// <summary>
-/// The file <c>.env</c> in the working folder. It has the settings that neither the command line nor the environment has.
+/// The file <c>.env</c> in the working directory. It has the settings that neither the command line nor the environment has.
 /// </summary>
 internal static class EnvironmentFile
 {
@@ -24,7 +24,7 @@ internal static class EnvironmentFile
                 return;
             }
 
-            // In a shared folder such as /tmp, its DISTDB_URL would get this user's token.
+            // In a shared directory such as /tmp, its DISTDB_URL would get this user's token.
             if (HostSystem.Current.IsControlledByOthers(Path.GetFullPath(Name)))
             {
                 throw new ToolException(
@@ -51,7 +51,8 @@ internal static class EnvironmentFile
 
     /// <summary>
     /// Whether the environment has a setting. A secret has two variables, such as DISTDB_TOKEN and DISTDB_TOKEN_FILE, and either counts.
-    /// Otherwise a user who tries a token for reading in the folder of <c>distdb init</c> would act as its admin. So it is with addresses.
+    /// Otherwise a user who tries a token for reading in the directory of <c>distdb init</c> would act as its admin. So it is with
+    /// addresses.
     /// </summary>
     private static bool IsOverridden(string name)
     {

@@ -9,7 +9,7 @@ fail() {
   exit 1
 }
 
-# Prints the folders of a package and of those that it depends on.
+# Prints the directories of a package and of those that it depends on.
 folders_of() { # package
   case $1 in
     DistDb.Data) echo Clients/Data ;;
@@ -20,7 +20,7 @@ folders_of() { # package
   esac
 }
 
-# NuGet reads its configuration from the solution's folder, and projects that refer to this one need the packages too.
+# NuGet reads its configuration from the solution's directory, and projects that refer to this one need the packages too.
 solution_folder() { # project-folder
   local folder=$1
   while [[ -n $folder && $folder != "$HOME" ]]; do

@@ -27,7 +27,7 @@ can_compile() { # runtime
   esac
 }
 
-# CI analyzes the code in its regular build. With a separate folder, neither build invalidates the other.
+# CI analyzes the code in its regular build. With a separate directory, neither build invalidates the other.
 build() { # pack|publish project arguments...
   dotnet "$@" -c Release -p:StrictBuild=false -p:ContinuousIntegrationBuild=true --artifacts-path "$root/artifacts/packages-build" \
     --nologo -v quiet

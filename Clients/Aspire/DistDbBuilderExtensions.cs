@@ -80,9 +80,9 @@ public static partial class DistDbBuilderExtensions
         return database;
     }
 
-    /// <summary>Keeps the data in a folder when the app host stops.</summary>
+    /// <summary>Keeps the data in a directory when the app host stops.</summary>
     /// <param name="builder">The cluster. Its first port must be set, because the nodes store their addresses with the data.</param>
-    /// <param name="path">The folder; relative to the one of the app host.</param>
+    /// <param name="path">The directory; relative to the one of the app host.</param>
     /// <exception cref="InvalidOperationException"><see cref="AddDistDb"/> was called without a port.</exception>
     public static IResourceBuilder<DistDbResource> WithDataFolder(this IResourceBuilder<DistDbResource> builder, string path)
     {

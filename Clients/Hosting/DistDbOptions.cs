@@ -17,7 +17,7 @@ public sealed class DistDbOptions
     /// </summary>
     public IList<string> Nodes { get; set; } = [];
 
-    /// <summary>The folder for the databases. Relative to the working folder. Default: <c>data</c>.</summary>
+    /// <summary>The directory for the databases. Relative to the working directory. Default: <c>data</c>.</summary>
     public string DataFolder { get; set; } = "data";
 
     /// <summary>
@@ -110,11 +110,11 @@ public sealed class DistDbOptions
     /// </summary>
     public IDictionary<string, string> Settings { get; set; } = new Dictionary<string, string>();
 
-    /// <summary>A folder with SQLite extensions to load. All nodes need the same files. Default: none.</summary>
+    /// <summary>A directory with SQLite extensions to load. All nodes need the same files. Default: none.</summary>
     public string? Extensions { get; set; }
 
     /// <summary>
-    /// The folder for scheduled backups of all databases, or <c>s3://bucket/prefix</c> with the package DistDb.S3. Default: no scheduled
+    /// The directory for scheduled backups of all databases, or <c>s3://bucket/prefix</c> with the package DistDb.S3. Default: no scheduled
     /// backups.
     /// </summary>
     public string? BackupTo { get; set; }
@@ -134,7 +134,7 @@ public sealed class DistDbOptions
     /// <summary>Whether unencrypted files are restored although there is a <see cref="BackupKeyFile"/>. Default: false.</summary>
     public bool AllowUnencrypted { get; set; }
 
-    /// <summary>The folder or bucket for the archive of the log, which allows restores to any time. Default: no archive.</summary>
+    /// <summary>The directory or bucket for the archive of the log, which allows restores to any time. Default: no archive.</summary>
     public string? Archive { get; set; }
 
     /// <summary>The maximum time until a committed write is in the archive. Default: 1 min.</summary>
@@ -144,8 +144,8 @@ public sealed class DistDbOptions
     public bool ArchivePrune { get; set; }
 
     /// <summary>
-    /// A backup of all databases, or a folder or bucket with scheduled backups, from which a new cluster starts. It is rolled forward with
-    /// <see cref="Archive"/>. Ignored if the cluster exists. Default: none.
+    /// A backup of all databases, or a directory or bucket with scheduled backups, from which a new cluster starts. It is rolled forward
+    /// with <see cref="Archive"/>. Ignored if the cluster exists. Default: none.
     /// </summary>
     public string? RestoreFrom { get; set; }
 

@@ -16,7 +16,7 @@ internal sealed class NodePipe(DistDbOptions options)
 {
     private const PipeOptions Options = PipeOptions.Asynchronous | PipeOptions.CurrentUserOnly;
 
-    /// <summary>On Unix, a pipe is a socket in the temporary folder. Its path may have only about 100 bytes.</summary>
+    /// <summary>On Unix, a pipe is a socket in the temporary directory. Its path may have only about 100 bytes.</summary>
     private readonly string _name =
         "distdb-"
         + Convert.ToHexStringLower(
@@ -33,12 +33,12 @@ internal sealed class NodePipe(DistDbOptions options)
         }
         catch (Exception e) when (e is TimeoutException || IsFailure(e))
         {
-            // If the node runs nevertheless, the start reports that its folder is in use.
+            // If the node runs nevertheless, the start reports that its directory is in use.
             return null;
         }
     }
 
-    /// <summary>Passes connections to the node until it stops. The caller must have locked its folder.</summary>
+    /// <summary>Passes connections to the node until it stops. The caller must have locked its directory.</summary>
     public async Task ListenAsync(InProcessListener node, ILogger logger, CancellationToken stopping)
     {
         NamedPipeServerStream? next = null;
@@ -68,7 +68,7 @@ internal sealed class NodePipe(DistDbOptions options)
         }
     }
 
-    /// <summary>An <see cref="ArgumentException"/> means that the path of the temporary folder is too long.</summary>
+    /// <summary>An <see cref="ArgumentException"/> means that the path of the temporary directory is too long.</summary>
     private static bool IsFailure(Exception e) => e is IOException or SocketException or UnauthorizedAccessException or ArgumentException;
 
     private static async Task<bool> AcceptAsync(NamedPipeServerStream server, CancellationToken stopping)

@@ -3,12 +3,12 @@ using DistDb.Node.Storage;
 
 namespace DistDb.Hosting;
 
-/// <summary>The data folder of a temporary node. Disposing deletes it.</summary>
+/// <summary>The data directory of a temporary node. Disposing deletes it.</summary>
 internal sealed class TemporaryFolder : IDisposable
 {
     private const string Prefix = "distdb-temporary-";
 
-    /// <summary>The node of a younger folder may not have locked it yet.</summary>
+    /// <summary>The node of a younger directory may not have locked it yet.</summary>
     private static readonly TimeSpan _abandonedAgeMin = TimeSpan.FromMinutes(10);
 
     private static readonly Lazy<bool> _cleanup = new(() =>
@@ -21,7 +21,7 @@ internal sealed class TemporaryFolder : IDisposable
 
     public string Path { get; } = Directory.CreateTempSubdirectory(Prefix).FullName;
 
-    /// <summary>Deletes the folders of processes that were killed, for example by a debugger.</summary>
+    /// <summary>Deletes the directories of processes that were killed, for example by a debugger.</summary>
     public static void DeleteAbandoned(string parent)
     {
         foreach (var folder in new DirectoryInfo(parent).GetDirectories(Prefix + "*"))

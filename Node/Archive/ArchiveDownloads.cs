@@ -9,7 +9,7 @@ namespace DistDb.Node.Archive;
 /// Lists archives in object stores, and downloads and decrypts segments when they are needed. Blocks the calling thread, like all reading
 /// of an archive.
 /// </summary>
-/// <param name="folder">The folder for the downloaded and decrypted files; created on demand, and deleted with this object.</param>
+/// <param name="folder">The directory for the downloaded and decrypted files; created on demand, and deleted with this object.</param>
 /// <param name="keys">The keys for encrypted segments, or null.</param>
 /// <param name="cancellation">Cancels all its work.</param>
 internal sealed class ArchiveDownloads(string folder, BackupKeys? keys = null, CancellationToken cancellation = default) : IDisposable
@@ -47,10 +47,10 @@ internal sealed class ArchiveDownloads(string folder, BackupKeys? keys = null, C
     /// <summary>
     /// Lists the files of an archive. Segments in an object store get the local paths where <see cref="Require"/> saves them.
     /// </summary>
-    /// <param name="archive">A folder, or a location in an object store.</param>
+    /// <param name="archive">A directory, or a location in an object store.</param>
     /// <param name="start">The start of their names.</param>
     /// <exception cref="IOException">The archive cannot be read, or its location is invalid.</exception>
-    /// <exception cref="UnauthorizedAccessException">The folder cannot be read.</exception>
+    /// <exception cref="UnauthorizedAccessException">The directory cannot be read.</exception>
     public (List<ArchiveSegment> Segments, List<LogEnd> Ends) List(string archive, string start)
     {
         if (!ObjectLocation.IsLocation(archive))

@@ -6,7 +6,7 @@ namespace DistDb.Node.Archive;
 
 /// <summary>
 /// A closed segment of an archived log: consecutive committed entries, in a file
-/// <c>distdb-log-&lt;timeline&gt;-node&lt;id&gt;-&lt;first&gt;-&lt;last&gt;.db</c>. A folder may contain segments of several nodes and
+/// <c>distdb-log-&lt;timeline&gt;-node&lt;id&gt;-&lt;first&gt;-&lt;last&gt;.db</c>. A directory may contain segments of several nodes and
 /// timelines. See <see cref="ArchiveSegmentWriter"/> for the format.
 /// </summary>
 /// <param name="Node">The node that archived its log.</param>
@@ -34,8 +34,8 @@ internal sealed partial record ArchiveSegment(string Path, Guid TimelineId, Node
     public static string DraftNameOf(Guid timelineId, NodeId node, string writer) =>
         $"{NameStartOf(timelineId, node)}next{writer}.db{DraftSuffix}";
 
-    /// <summary>All segments in a folder, in no particular order.</summary>
-    /// <exception cref="IOException">The folder cannot be read.</exception>
+    /// <summary>All segments in a directory, in no particular order.</summary>
+    /// <exception cref="IOException">The directory cannot be read.</exception>
     public static IEnumerable<ArchiveSegment> List(string folder) => Find(Directory.GetFiles(folder));
 
     /// <summary>Finds the segments among other files.</summary>

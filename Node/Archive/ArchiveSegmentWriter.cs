@@ -41,7 +41,7 @@ internal sealed class ArchiveSegmentWriter : IDisposable
     private long? _lastTimeMs;
 
     /// <summary>Starts a segment.</summary>
-    /// <param name="options">The archive, whose folder must exist.</param>
+    /// <param name="options">The archive, whose directory must exist.</param>
     /// <param name="timelineId">The timeline of its entries.</param>
     /// <param name="node">The node that archives its log.</param>
     /// <param name="sqlite">The fingerprint of the SQLite library that executed its entries.</param>

@@ -4,8 +4,8 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Archive;
 
 /// <summary>
-/// Uploads the segments that <see cref="LogArchiver"/> has written to a local folder. They are on disk until the store has them, so an
-/// outage only delays the upload. The newest segment stays in the folder, because the archiver continues after it.
+/// Uploads the segments that <see cref="LogArchiver"/> has written to a local directory. They are on disk until the store has them, so an
+/// outage only delays the upload. The newest segment stays in the directory, because the archiver continues after it.
 /// </summary>
 /// <param name="open">Opens the archive; called when it is first used.</param>
 internal sealed class ArchiveUploader(string folder, Func<ObjectStore> open, TimeProvider time) : IDisposable
@@ -24,7 +24,7 @@ internal sealed class ArchiveUploader(string folder, Func<ObjectStore> open, Tim
     private long _uploadedIndex;
     private string? _uploadedEnd;
 
-    /// <summary>Creates an uploader for an archive in an object store; null if the archive is a folder.</summary>
+    /// <summary>Creates an uploader for an archive in an object store; null if the archive is a directory.</summary>
     public static ArchiveUploader? Create(LogArchiveOptions options, TimeProvider time) =>
         options.Location is { } location ? new(options.Folder, () => ObjectStore.Open(location, time), time) : null;
 

@@ -37,7 +37,7 @@ internal sealed class ArchivedLog
     public IReadOnlyList<LogEnd> Ends { get; private init; } = [];
 
     /// <summary>Finds the segments of a log.</summary>
-    /// <param name="folders">The folders to search, also in object stores.</param>
+    /// <param name="folders">The directories to search, also in object stores.</param>
     /// <param name="parts">The timelines that share the log, the newest first, as from <see cref="Timeline.LogOf"/>.</param>
     /// <param name="downloads">Downloads segments from object stores. Must not be disposed before the log is read.</param>
     /// <exception cref="PointInTimeException">There are none.</exception>

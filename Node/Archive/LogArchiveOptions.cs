@@ -5,7 +5,7 @@ using DistDb.Node.Settings;
 namespace DistDb.Node.Archive;
 
 /// <summary>Settings for archiving a node's log.</summary>
-/// <param name="Folder">The folder for the archive.</param>
+/// <param name="Folder">The directory for the archive.</param>
 /// <param name="Interval">A segment is closed this long after its first entry was added, or when it is large enough. Only entries in closed
 /// segments can be recovered.</param>
 internal sealed record LogArchiveOptions(string Folder, TimeSpan Interval)
@@ -16,7 +16,7 @@ internal sealed record LogArchiveOptions(string Folder, TimeSpan Interval)
     public static SettingValues<TimeSpan> Intervals { get; } = SettingValues.Duration(TimeSpan.FromSeconds(1), TimeSpan.FromDays(1));
 
     /// <summary>
-    /// The archive, if it is in an object store. The folder then only contains segments that are not uploaded yet, and the newest one.
+    /// The archive, if it is in an object store. The directory then only contains segments that are not uploaded yet, and the newest one.
     /// Default null.
     /// </summary>
     public ObjectLocation? Location { get; init; }
@@ -24,7 +24,7 @@ internal sealed record LogArchiveOptions(string Folder, TimeSpan Interval)
     /// <summary>The keys that encrypt the segments; null for none. Default null.</summary>
     public BackupKeys? Keys { get; init; }
 
-    /// <summary>The folder for the open segment if there are keys. It is not encrypted yet, so it must stay on the node.</summary>
+    /// <summary>The directory for the open segment if there are keys. It is not encrypted yet, so it must stay on the node.</summary>
     public string DraftFolder { get; init; } = Folder;
 
     /// <summary>The directory of the node's scheduled backups; null if there are none, or if they are in an object store.</summary>

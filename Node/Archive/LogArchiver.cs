@@ -11,7 +11,7 @@ namespace DistDb.Node.Archive;
 /// not be deleted from the log. If a segment cannot be written, its entries are written to a new segment later, so no entry is lost.
 /// <para>Call <see cref="Sweep"/> on one thread at a time; <see cref="ArchivedIndex"/> is thread safe.</para>
 /// </summary>
-/// <param name="options">The folder and the interval.</param>
+/// <param name="options">The directory and the interval.</param>
 /// <param name="applied">Returns the last applied entry.</param>
 /// <param name="timeline">Returns the cluster's timeline; null while nothing may be archived (see <see cref="ArchiveCheck"/>).</param>
 /// <param name="sqliteOf">Returns <see cref="ArchivedEntry.Sqlite"/> of an applied entry.</param>
@@ -48,7 +48,7 @@ internal sealed class LogArchiver(
     private long _requestedIndex;
     private LogEnd? _writtenEnd;
 
-    /// <summary>The folder.</summary>
+    /// <summary>The directory.</summary>
     public string Folder { get; } = Path.GetFullPath(options.Folder);
 
     /// <summary>The last entry in a closed segment, or the last one that is lost for the archive; zero if not known yet.</summary>

@@ -27,7 +27,7 @@ internal sealed partial record LogEnd(Guid TimelineId, long Index, long TimeMs)
     public static string NameStartOf(string name) => Names().Match(name).Groups["start"].Value;
 
     /// <summary>Creates the file, and deletes the node's earlier one. It is not synced, because its loss does no harm.</summary>
-    /// <exception cref="IOException">The folder cannot be written.</exception>
+    /// <exception cref="IOException">The directory cannot be written.</exception>
     public void WriteTo(string folder, NodeId node)
     {
         var name = string.Create(CultureInfo.InvariantCulture, $"{ArchiveSegment.NameStartOf(TimelineId, node)}end-{Index}-{TimeMs}");

@@ -16,7 +16,7 @@ internal static class PointInTime
 {
     /// <summary>Restores a database to a new file.</summary>
     /// <param name="backupPath">A backup of the database; not modified.</param>
-    /// <param name="archiveFolders">The log archives of nodes of the same cluster; folders, or locations in object
+    /// <param name="archiveFolders">The log archives of nodes of the same cluster; directories, or locations in object
     /// stores.</param>
     /// <param name="target">The point in time.</param>
     /// <param name="outputPath">The file to create; must not exist. It is a normal backup, which can be used for <c>POST /restore</c> or as
@@ -60,13 +60,13 @@ internal static class PointInTime
     /// <summary>
     /// Rolls the backups of all databases forward to the same entry. Adds the databases that were created until then, and deletes those
     /// that were dropped. If one of all databases cannot be rolled forward, its file is deleted too, and the others continue.
-    /// A <see cref="TokenFile"/> in the folder is rolled forward too.
+    /// A <see cref="TokenFile"/> in the directory is rolled forward too.
     /// </summary>
     /// <param name="folder">The backups, each as <c>&lt;database&gt;.db</c>.</param>
     /// <param name="main">Their entry. A database whose last backups have failed has an earlier one.</param>
     /// <param name="only">The only database to roll forward, or null for all. It is an error if it was dropped.</param>
     /// <param name="isLost">Selects the databases whose files are lacking. They must not be taken for new, empty ones.</param>
-    /// <param name="archives">The log archives; folders, or locations in object stores.</param>
+    /// <param name="archives">The log archives; directories, or locations in object stores.</param>
     /// <param name="target">The point in time.</param>
     /// <param name="extensions">The extensions that the nodes had loaded.</param>
     /// <param name="keys">The keys for an encrypted archive, or null.</param>

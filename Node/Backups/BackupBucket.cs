@@ -4,9 +4,9 @@ using DistDb.Node.ObjectStorage;
 
 namespace DistDb.Node.Backups;
 
-/// <summary>A folder in an object store for scheduled backups. Other objects in it are ignored.</summary>
+/// <summary>A directory in an object store for scheduled backups. Other objects in it are ignored.</summary>
 /// <param name="node">The name of this node, without a space.</param>
-/// <param name="open">Opens the folder; called when it is first used.</param>
+/// <param name="open">Opens the directory; called when it is first used.</param>
 /// <param name="keys">The keys that encrypt the backups; null for none.</param>
 internal sealed class BackupBucket(ObjectLocation location, string node, Func<ObjectStore> open, BackupKeys? keys = null)
     : IBackupTarget,
@@ -86,7 +86,7 @@ internal sealed class BackupBucket(ObjectLocation location, string node, Func<Ob
 
     public void Dispose() => _store?.Dispose();
 
-    /// <summary>Without conditional writes, there is no lock, so the first node that uses the folder remains the only one.</summary>
+    /// <summary>Without conditional writes, there is no lock, so the first node that uses the directory remains the only one.</summary>
     private async Task RequireOwnerAsync(CancellationToken cancellationToken)
     {
         var owner = await Store.ReadAsync(OwnerName, cancellationToken);
@@ -108,7 +108,7 @@ internal sealed class BackupBucket(ObjectLocation location, string node, Func<Ob
         }
     }
 
-    /// <summary>The lock of the only node that uses the folder.</summary>
+    /// <summary>The lock of the only node that uses the directory.</summary>
     private sealed class SoleOwner : IAsyncDisposable
     {
         public ValueTask DisposeAsync() => ValueTask.CompletedTask;

@@ -16,7 +16,7 @@ namespace DistDb.Node.Backups;
 /// </summary>
 /// <param name="archives">The archives; empty to check only the backups.</param>
 /// <param name="keys">The keys for encrypted files, or null.</param>
-/// <param name="workFolder">An existing folder for temporary files.</param>
+/// <param name="workFolder">An existing directory for temporary files.</param>
 /// <param name="progress">Receives the finished and the total work, in any unit.</param>
 internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? keys, string workFolder, Action<long, long?> progress)
 {
@@ -32,11 +32,11 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
     /// <summary>The extensions that the nodes load.</summary>
     public SqliteExtensions Extensions { get; init; } = SqliteExtensions.None;
 
-    /// <summary>Whether to also restore all databases to the end of the archive, in the folder for temporary files.</summary>
+    /// <summary>Whether to also restore all databases to the end of the archive, in the directory for temporary files.</summary>
     public bool Replays { get; init; }
 
-    /// <summary>Checks one backup, or all in a folder.</summary>
-    /// <param name="from">A file or a folder, which may be in an object store.</param>
+    /// <summary>Checks one backup, or all in a directory.</summary>
+    /// <param name="from">A file or a directory, which may be in an object store.</param>
     /// <param name="timeline">The short id of the only timeline to check, with the ancestors whose log it continues; null for all.</param>
     /// <exception cref="FileNotFoundException">There is no backup.</exception>
     /// <exception cref="PointInTimeException">The timeline is unknown, or an archive cannot be listed.</exception>
@@ -198,7 +198,7 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
     private static DateTimeOffset? TimeOf(long timeMs) => timeMs == 0 ? null : DateTimeOffset.FromUnixTimeMilliseconds(timeMs);
 
     /// <summary>Reads a backup with all its objects. Null if it has expired meanwhile.</summary>
-    /// <param name="name">Its name, if it was found in a folder.</param>
+    /// <param name="name">Its name, if it was found in a directory.</param>
     /// <param name="report">Receives the part of the work that is done, from 0 to 1.</param>
     private async Task<CheckedBackup?> ReadAsync(
         BackupSource source,

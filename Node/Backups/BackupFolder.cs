@@ -4,7 +4,7 @@ using DistDb.Node.Platform;
 
 namespace DistDb.Node.Backups;
 
-/// <summary>A folder for scheduled backups. Other files in it are ignored.</summary>
+/// <summary>A directory for scheduled backups. Other files in it are ignored.</summary>
 /// <param name="keys">The keys that encrypt the backups; null for none.</param>
 internal sealed class BackupFolder(string path, BackupKeys? keys = null) : IBackupTarget
 {
@@ -18,7 +18,7 @@ internal sealed class BackupFolder(string path, BackupKeys? keys = null) : IBack
 
     public string Name { get; } = Path.GetFullPath(path);
 
-    /// <summary>Creates the folder, accessible to its user only, if it does not exist.</summary>
+    /// <summary>Creates the directory, accessible to its user only, if it does not exist.</summary>
     public Task PrepareAsync(CancellationToken cancellationToken)
     {
         PrivateFiles.CreateFolder(Name);
@@ -34,7 +34,7 @@ internal sealed class BackupFolder(string path, BackupKeys? keys = null) : IBack
         {
             var locked = new FileStream(PathOf(LockName), FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
 
-            // The folder may be on the node's disk.
+            // The directory may be on the node's disk.
             return Task.FromResult<IAsyncDisposable?>(new FolderLock(locked, DiskAccount.Open(Name, "the backups", NodeRuntime.Machine)));
         }
         catch (IOException e) when (e.HResult is WouldBlockOnLinux or WouldBlockOnMacOS or SharingViolationOnWindows)
@@ -65,7 +65,9 @@ internal sealed class BackupFolder(string path, BackupKeys? keys = null) : IBack
         }
     }
 
-    /// <summary>Whether a file is there, but cannot be read to its end. False if the whole folder fails, which may be temporary.</summary>
+    /// <summary>
+    /// Whether a file is there, but cannot be read to its end. False if the whole directory fails, which may be temporary.
+    /// </summary>
     public bool IsUnreadable(string name)
     {
         try

@@ -107,7 +107,7 @@ internal sealed partial record BackupList(
     /// <summary>Reads a list from a target.</summary>
     /// <param name="keys">The keys, or null.</param>
     /// <param name="isTrusted">Whether its objects will be used. Then it must be encrypted if the keys demand that.</param>
-    /// <param name="folder">A folder for temporary files; created if necessary.</param>
+    /// <param name="folder">A directory for temporary files; created if necessary.</param>
     /// <exception cref="InvalidDataException">It is missing or damaged, or its key is missing.</exception>
     /// <exception cref="IOException">The store or the disk failed.</exception>
     public static async Task<BackupList> FetchAsync(
@@ -158,7 +158,7 @@ internal sealed partial record BackupList(
 
         try
         {
-            // Only known names are accepted, so that no file is read or written outside of its folder.
+            // Only known names are accepted, so that no file is read or written outside of its directory.
             file.Position = header.Length;
             return
                 JsonSerializer.Deserialize(file, ListJson.Default.BackupList) is { } list

@@ -52,8 +52,8 @@ internal sealed record BackupObject(string Name, string Sha256)
     public Task SaveAsync(IBackupTarget target, string path, BackupKeys? keys, CancellationToken cancellation) =>
         ReadAsync(target, path, keys, isKept: true, cancellation);
 
-    /// <summary>Reads and checks its content. A file in a folder is read in place, unless it must be decrypted.</summary>
-    /// <param name="folder">An existing folder for temporary files.</param>
+    /// <summary>Reads and checks its content. A file in a directory is read in place, unless it must be decrypted.</summary>
+    /// <param name="folder">An existing directory for temporary files.</param>
     /// <param name="keys">The keys, or null.</param>
     /// <returns>Why the object cannot be used, as a sentence; null if it is intact.</returns>
     /// <exception cref="IOException">The store or the disk failed.</exception>

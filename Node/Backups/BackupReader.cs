@@ -12,7 +12,7 @@ internal static class BackupReader
     private const string ListName = "SHA256SUMS";
 
     /// <summary>Saves databases as <c>&lt;database&gt;.db</c>, and checks them. Damage in other databases is ignored if possible.</summary>
-    /// <param name="folder">An existing folder for the files; null to only check them.</param>
+    /// <param name="folder">An existing directory for the files; null to only check them.</param>
     /// <param name="includes">Selects the databases by their names, and the tokens by <see cref="TokenFile.Name"/>.</param>
     /// <param name="damaged">Receives each selected file with a wrong checksum, and the reason. It is not saved, and the others are.
     /// If this is null, such a file fails the whole call. It also receives the databases that a partial archive lacks.</param>
@@ -127,7 +127,7 @@ internal static class BackupReader
         return hash.Hash!;
     }
 
-    /// <summary>Only known names are accepted, so that no file is written outside of the folder.</summary>
+    /// <summary>Only known names are accepted, so that no file is written outside of the directory.</summary>
     private static string NameOf(string file) =>
         file == TokenFile.Name ? file
         : DatabaseName.TryParse(Path.GetFileNameWithoutExtension(file), out var name) && name.Value + DatabaseFile.Extension == file

@@ -17,7 +17,7 @@ namespace DistDb.Node.Backups;
 /// <param name="timelines">Knows the cluster's timeline, and compares it with the backups.</param>
 /// <param name="isReady">Whether the node is ready, so that its data is worth a backup.</param>
 /// <param name="pin">Takes a snapshot of all databases, like <see cref="DatabaseBackups.PinAsync"/>.</param>
-/// <param name="workFolder">A folder for temporary files; created if necessary.</param>
+/// <param name="workFolder">A directory for temporary files; created if necessary.</param>
 /// <param name="time">The time of day must be the cluster's agreed time, because it decides which backups are deleted.</param>
 /// <param name="logger">Logs backups and failures.</param>
 internal sealed partial class BackupSchedule(

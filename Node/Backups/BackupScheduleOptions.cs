@@ -4,7 +4,7 @@ using DistDb.Node.Settings;
 namespace DistDb.Node.Backups;
 
 /// <summary>Settings for scheduled backups.</summary>
-/// <param name="Target">The folder for the backups, or a location in an object store (<c>s3://bucket/prefix</c>).</param>
+/// <param name="Target">The directory for the backups, or a location in an object store (<c>s3://bucket/prefix</c>).</param>
 /// <param name="Interval">The interval.</param>
 /// <param name="KeptCount">The number of backups to keep.</param>
 internal sealed record BackupScheduleOptions(string Target, TimeSpan Interval, int KeptCount)

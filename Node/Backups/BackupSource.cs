@@ -8,13 +8,13 @@ namespace DistDb.Node.Backups;
 
 /// <summary>The backup to restore.</summary>
 /// <param name="Location">Its path or URL.</param>
-/// <param name="Older">The next older backup in its folder, or null.</param>
+/// <param name="Older">The next older backup in its directory, or null.</param>
 internal sealed record BackupSource(string Location, string? Older = null)
 {
-    /// <summary>Finds a backup in a folder.</summary>
-    /// <param name="folder">The folder, which may be in an object store.</param>
+    /// <summary>Finds a backup in a directory.</summary>
+    /// <param name="folder">The directory, which may be in an object store.</param>
     /// <param name="backups">Its backups.</param>
-    /// <param name="target">Selects the newest backup before this point; the oldest if there is none. If it has no timeline, the folder
+    /// <param name="target">Selects the newest backup before this point; the oldest if there is none. If it has no timeline, the directory
     /// must have only one (see <see cref="TimelineSelector"/>).</param>
     /// <exception cref="FileNotFoundException">There is no backup.</exception>
     public static BackupSource Find(string folder, IReadOnlyList<BackupName> backups, PointInTimeTarget target)
@@ -35,22 +35,22 @@ internal sealed record BackupSource(string Location, string? Older = null)
         return new(LocationIn(folder, fitting[^1]), fitting is [.., var older, _] ? LocationIn(folder, older) : null);
     }
 
-    /// <summary>The error for a folder without any backup.</summary>
+    /// <summary>The error for a directory without any backup.</summary>
     public static FileNotFoundException NoBackupIn(string folder) =>
         new($"There is no backup (distdb-*.list or distdb-*.tar) in {folder}.");
 
-    /// <summary>The backups in a folder, which may be in an object store, oldest first; null if the location is a file.</summary>
+    /// <summary>The backups in a directory, which may be in an object store, oldest first; null if the location is a file.</summary>
     /// <exception cref="FileNotFoundException">It does not exist.</exception>
-    /// <exception cref="IOException">The folder cannot be read.</exception>
+    /// <exception cref="IOException">The directory cannot be read.</exception>
     public static async Task<IReadOnlyList<BackupName>?> ListFolderAsync(string from, CancellationToken cancellation) =>
         await ListAsync(from, cancellation) is { } names ? BackupName.Find(names) : null;
 
-    /// <summary>The backups in a folder, which may be in an object store, oldest first.</summary>
-    /// <exception cref="IOException">The folder cannot be read.</exception>
+    /// <summary>The backups in a directory, which may be in an object store, oldest first.</summary>
+    /// <exception cref="IOException">The directory cannot be read.</exception>
     public static async Task<IReadOnlyList<BackupName>> ListBackupsAsync(string folder, CancellationToken cancellation) =>
         await ListFolderAsync(folder, cancellation) ?? [];
 
-    /// <summary>The path or URL of a backup in a folder.</summary>
+    /// <summary>The path or URL of a backup in a directory.</summary>
     public static string LocationIn(string folder, BackupName backup) =>
         ObjectLocation.TryParse(folder)?.Describe(backup.ToString()) ?? Path.Combine(folder, backup.ToString());
 
@@ -70,7 +70,7 @@ internal sealed record BackupSource(string Location, string? Older = null)
         return path;
     }
 
-    /// <summary>Downloads and decrypts the backup, and saves some of its content in a folder.</summary>
+    /// <summary>Downloads and decrypts the backup, and saves some of its content in a directory.</summary>
     /// <inheritdoc cref="ExtractedBackup.OfAsync" path="/param"/>
     /// <exception cref="InvalidDataException">That failed; the message names the backup.</exception>
     public async Task<ExtractedBackup> ExtractAsync(
@@ -109,7 +109,7 @@ internal sealed record BackupSource(string Location, string? Older = null)
         }
     }
 
-    /// <summary>Opens the backup's folder, to read its objects. The caller disposes the result if it is disposable.</summary>
+    /// <summary>Opens the backup's directory, to read its objects. The caller disposes the result if it is disposable.</summary>
     public IBackupTarget OpenFolder() =>
         ObjectLocation.IsLocation(Location) && ObjectLocation.TryParse(Location[..Location.TrimEnd('/').LastIndexOf('/')]) is { } folder
             ? new BackupBucket(folder, node: "", () => ObjectStore.Open(folder, TimeProvider.System))
@@ -142,7 +142,7 @@ internal sealed record BackupSource(string Location, string? Older = null)
         }
     }
 
-    /// <summary>The names in a folder; null if it is a file.</summary>
+    /// <summary>The names in a directory; null if it is a file.</summary>
     private static async Task<IEnumerable<string>?> ListAsync(string from, CancellationToken cancellation)
     {
         if (!ObjectLocation.IsLocation(from))

@@ -20,7 +20,7 @@ namespace DistDb.Node.Backups;
 /// <param name="keys">The keys of the target, or null.</param>
 /// <param name="node">The id of this node.</param>
 /// <param name="copyIndexOf">Returns the current <see cref="DatabaseVersion.CopyIndex"/> of a database.</param>
-/// <param name="workFolder">A folder for temporary files; created if necessary.</param>
+/// <param name="workFolder">A directory for temporary files; created if necessary.</param>
 internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int node, Func<string, long> copyIndexOf, string workFolder)
 {
     /// <summary>Each object is written again once a week, so that no backup depends on a very old file.</summary>
@@ -96,7 +96,7 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
     /// <summary>Writes the objects of the databases that have changed, and then the list. A database that fails gets a gap.</summary>
     /// <param name="previous">The timeline's newest list, or null.</param>
     /// <param name="check">When the objects of that list were checked, and which of them are damaged.</param>
-    /// <param name="folder">An empty folder for temporary files.</param>
+    /// <param name="folder">An empty directory for temporary files.</param>
     /// <param name="mayPostpone">Whether to give up instead of starting a new gap, if this node has no room for a database's copy.</param>
     /// <returns>The list, and the bytes that were stored.</returns>
     /// <exception cref="BackupPostponedException">It has given up, and has stored nothing.</exception>

@@ -44,7 +44,7 @@ internal sealed class BackupWriter
 
     /// <summary>Creates backups of all of a node's databases, except the query history, which is specific to its cluster.</summary>
     /// <param name="isStrong">Whether they must have all acknowledged writes, which needs a majority.</param>
-    /// <param name="folder">An existing folder for the files. They are needed until the archive is written.</param>
+    /// <param name="folder">An existing directory for the files. They are needed until the archive is written.</param>
     /// <param name="gaps">See <see cref="DatabaseBackups.BackUpAsync"/>.</param>
     /// <param name="cancellationToken">Cancels the operation between two databases.</param>
     /// <returns>The archive to write, or the error.</returns>
@@ -63,7 +63,7 @@ internal sealed class BackupWriter
     }
 
     /// <summary>Creates an archive of existing backups.</summary>
-    /// <param name="folder">The folder with their files, and the <see cref="TokenFile"/> if there is one.</param>
+    /// <param name="folder">The directory with their files, and the <see cref="TokenFile"/> if there is one.</param>
     /// <param name="gaps">The databases that the archive should have, but lacks.</param>
     /// <exception cref="IOException">A file cannot be read.</exception>
     public static async Task<BackupWriter> OfAsync(

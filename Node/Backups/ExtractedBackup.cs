@@ -44,7 +44,7 @@ internal sealed class ExtractedBackup
     /// <summary>Saves databases of a list or a tar archive, and checks them. Of a list, it reads only their objects.</summary>
     /// <param name="source">Where the backup is stored.</param>
     /// <param name="path">Its local file, which is not encrypted.</param>
-    /// <param name="folder">An existing folder for the files.</param>
+    /// <param name="folder">An existing directory for the files.</param>
     /// <param name="only">The wanted database; null for all, of which each fails alone.</param>
     /// <param name="withTokens">Whether the tokens are wanted.</param>
     /// <param name="keys">The keys for the objects, or null.</param>

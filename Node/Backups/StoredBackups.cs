@@ -46,12 +46,12 @@ internal sealed class StoredBackups(
         }
     }
 
-    /// <summary>Saves one database of a backup in a folder, as <c>&lt;database&gt;.db</c>.</summary>
+    /// <summary>Saves one database of a backup in a directory, as <c>&lt;database&gt;.db</c>.</summary>
     /// <param name="backup">The backup's name; null for the newest one, or the newest before <paramref name="at"/>.</param>
     /// <param name="at">The point to roll it forward to, like <c>--at</c>; null for none.</param>
     /// <param name="timeline">The timeline to follow, like <c>--timeline</c>; null for this cluster's.</param>
-    /// <param name="withTokens">Whether the folder also gets the <see cref="TokenFile"/> of that point.</param>
-    /// <param name="folder">An empty folder.</param>
+    /// <param name="withTokens">Whether the directory also gets the <see cref="TokenFile"/> of that point.</param>
+    /// <param name="folder">An empty directory.</param>
     /// <param name="warnings">Receives what the client should know about the result.</param>
     /// <returns>The reason for a failure, or null.</returns>
     public async Task<Failure?> ExtractAsync(

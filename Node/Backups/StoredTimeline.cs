@@ -6,7 +6,7 @@ using DistDb.Node.Platform;
 
 namespace DistDb.Node.Backups;
 
-/// <summary>What the files in a backup folder and in archives show about a timeline.</summary>
+/// <summary>What the files in a backup directory and in archives show about a timeline.</summary>
 /// <param name="Timeline">The timeline. If none of its files can be read, only its short id is right, and it has no ancestors.</param>
 /// <param name="FirstBackupIndex">The entry of its oldest backup; null if it has only archived segments.</param>
 /// <param name="LastIndex">Its last entry in any file.</param>
@@ -16,12 +16,12 @@ internal sealed record StoredTimeline(Timeline Timeline, long? FirstBackupIndex,
     /// <summary>The timeline of a single backup, which must name one.</summary>
     public static StoredTimeline Of(BackupDescription backup) => new(backup.Timeline!, backup.Index, backup.Index, backup.TimeMs);
 
-    /// <summary>Finds the timelines in a folder with backups, and in archives. It reads one backup or segment of each.</summary>
-    /// <param name="folder">The folder, which may be in an object store.</param>
+    /// <summary>Finds the timelines in a directory with backups, and in archives. It reads one backup or segment of each.</summary>
+    /// <param name="folder">The directory, which may be in an object store.</param>
     /// <param name="backups">Its backups, oldest first.</param>
     /// <param name="archives">The archives; empty for none.</param>
     /// <param name="keys">The keys for encrypted files, or null.</param>
-    /// <param name="workFolder">An existing folder for temporary files.</param>
+    /// <param name="workFolder">An existing directory for temporary files.</param>
     /// <exception cref="PointInTimeException">An archive cannot be listed.</exception>
     /// <exception cref="IOException">A store or the disk failed.</exception>
     public static async Task<List<StoredTimeline>> ReadAsync(

@@ -14,7 +14,7 @@ namespace DistDb.Node.Backups;
 /// <param name="own">The timeline of the cluster that is restored; null for a new cluster.</param>
 /// <param name="archives">The archives with which the backup is rolled forward; empty for none.</param>
 /// <param name="keys">The keys for encrypted files, or null.</param>
-/// <param name="workFolder">An existing folder for temporary files.</param>
+/// <param name="workFolder">An existing directory for temporary files.</param>
 internal sealed class TimelineSelector(string? named, Timeline? own, IReadOnlyList<string> archives, BackupKeys? keys, string workFolder)
 {
     /// <summary>The valid values of <c>--timeline</c>, for errors.</summary>
@@ -44,11 +44,11 @@ internal sealed class TimelineSelector(string? named, Timeline? own, IReadOnlyLi
         TryParse(text) ?? throw new SettingsException($"\"{text}\" is not a valid {option}. {Rule}");
 
     /// <summary>Finds the backup to restore.</summary>
-    /// <param name="from">A file, or a folder with backups. Both may be in an object store.</param>
+    /// <param name="from">A file, or a directory with backups. Both may be in an object store.</param>
     /// <param name="target">The point to restore.</param>
     /// <exception cref="FileNotFoundException">There is no fitting backup.</exception>
     /// <exception cref="PointInTimeException">The operator must name a timeline, or has named an unknown one.</exception>
-    /// <exception cref="IOException">The folder cannot be read.</exception>
+    /// <exception cref="IOException">The directory cannot be read.</exception>
     public async Task<BackupSource> FindBackupAsync(string from, PointInTimeTarget target, CancellationToken cancellation)
     {
         if (await BackupSource.ListFolderAsync(from, cancellation) is not { } backups)

@@ -2,7 +2,7 @@ using DistDb.Data.Core;
 
 namespace DistDb.Node.Commands;
 
-/// <summary>Why a request failed. Each code has a stable name in the API and an HTTP status (see the Api folder).</summary>
+/// <summary>Why a request failed. Each code has a stable name in the API and an HTTP status (see the Api directory).</summary>
 internal enum FailureCode : byte
 {
     /// <summary>The request is invalid and had no effect.</summary>

@@ -8,7 +8,7 @@ namespace DistDb.Node.Disk;
 /// <param name="bytesMax">The most that it may occupy.</param>
 internal sealed class Ballast(string path, long bytesMax)
 {
-    /// <summary>Its name in a node's folder.</summary>
+    /// <summary>Its name in a node's directory.</summary>
     public const string Name = "ballast";
 
     /// <summary>Enough for hundreds of small commits, or for opening a hundred databases.</summary>
@@ -70,7 +70,7 @@ internal sealed class Ballast(string path, long bytesMax)
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
-                // Another program has just filled the disk, or deleted the folder. The next call tries again. The node works without a
+                // Another program has just filled the disk, or deleted the directory. The next call tries again. The node works without a
                 // ballast, and a disk that is broken fails the next write to the log.
             }
         }

@@ -5,9 +5,9 @@ using DistDb.Node.Platform;
 namespace DistDb.Node.Disk;
 
 /// <summary>
-/// The free space of the disk with a node's folder. All code that makes a file there grow takes the bytes from it first (ADR 40). The file
-/// system does the bookkeeping: the account asks it again after each mebibyte, so it also sees other programs, and deleted files need not
-/// be reported. Thread safe.
+/// The free space of the disk with a node's directory. All code that makes a file there grow takes the bytes from it first (ADR 40). The
+/// file system does the bookkeeping: the account asks it again after each mebibyte, so it also sees other programs, and deleted files need
+/// not be reported. Thread safe.
 /// </summary>
 internal sealed class DiskAccount : IDisposable
 {
@@ -47,10 +47,10 @@ internal sealed class DiskAccount : IDisposable
     /// <summary>The account of files that belong to no node, such as those of the tools. Only the operating system limits them.</summary>
     public static DiskAccount None { get; } = new("", "this machine", NodeRuntime.Machine);
 
-    /// <summary>The full path of the folder, with a trailing separator; empty for <see cref="None"/>.</summary>
+    /// <summary>The full path of the directory, with a trailing separator; empty for <see cref="None"/>.</summary>
     public string Folder { get; }
 
-    /// <summary>The runtime of the folder's node.</summary>
+    /// <summary>The runtime of the directory's node.</summary>
     public NodeRuntime Runtime { get; private set; }
 
     /// <summary>Times the operations on its files.</summary>
@@ -102,8 +102,8 @@ internal sealed class DiskAccount : IDisposable
     /// <summary>Whether writes can wait for room: not while the node starts or stops.</summary>
     public bool AllowsWaits => !_stopping.IsCancellationRequested;
 
-    /// <summary>Opens the account for the files in a folder and its subfolders, until it is disposed.</summary>
-    /// <param name="folder">The folder. It need not exist yet.</param>
+    /// <summary>Opens the account for the files in a directory and its subdirectories, until it is disposed.</summary>
+    /// <param name="folder">The directory. It need not exist yet.</param>
     /// <param name="owner">See <see cref="DiskRoom.Owner"/>.</param>
     /// <param name="runtime">Measures and syncs the disk.</param>
     public static DiskAccount Open(string folder, string owner, NodeRuntime runtime)
@@ -122,7 +122,7 @@ internal sealed class DiskAccount : IDisposable
     /// <summary>Reverses <see cref="NoteDamage"/>, because the file was replaced or deleted.</summary>
     public void ForgetDamage(string path) => _damaged.TryRemove(Path.GetFullPath(path), out _);
 
-    /// <summary>The account of a file: the one with the innermost folder that contains it, or <see cref="None"/>.</summary>
+    /// <summary>The account of a file: the one with the innermost directory that contains it, or <see cref="None"/>.</summary>
     public static DiskAccount Of(string path)
     {
         path = Path.GetFullPath(path) + Path.DirectorySeparatorChar;
@@ -130,7 +130,7 @@ internal sealed class DiskAccount : IDisposable
             ?? None;
     }
 
-    /// <summary>The runtime of the node that has a file or folder; the machine's if none has it.</summary>
+    /// <summary>The runtime of the node that has a file or directory; the machine's if none has it.</summary>
     public static NodeRuntime RuntimeOf(string path) => Of(path).Runtime;
 
     /// <summary>
@@ -162,7 +162,7 @@ internal sealed class DiskAccount : IDisposable
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
             {
-                // The folder is missing, or is a network share on Windows. A full disk is then noticed only when a write fails.
+                // The directory is missing, or is a network share on Windows. A full disk is then noticed only when a write fails.
             }
 
             _unmeasuredBytes = 0;
@@ -219,7 +219,7 @@ internal sealed class DiskAccount : IDisposable
     /// <summary>Changes <see cref="SortingBytes"/>, by a negative number if a file has shrunk.</summary>
     public void CountSorting(long bytes) => Interlocked.Add(ref _sortingBytes, bytes);
 
-    /// <summary>Takes over the ballast of an earlier process, or creates one. The folder must be locked.</summary>
+    /// <summary>Takes over the ballast of an earlier process, or creates one. The directory must be locked.</summary>
     public void KeepBallast() => _ballast = new(Path.Combine(Folder, Ballast.Name), Room.ReserveBytes / 4);
 
     /// <summary>Lets writes wait for room from now on. Before, they fail, so that a node does not hang silently while it starts.</summary>

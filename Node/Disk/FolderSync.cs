@@ -2,7 +2,9 @@ using DistDb.Node.Platform;
 
 namespace DistDb.Node.Disk;
 
-/// <summary>Makes created, renamed and deleted files of a folder survive a power failure. Syncing a file does not sync its name.</summary>
+/// <summary>
+/// Makes created, renamed and deleted files of a directory survive a power failure. Syncing a file does not sync its name.
+/// </summary>
 internal static class FolderSync
 {
     /// <inheritdoc cref="HostSystem.SyncFolder"/>

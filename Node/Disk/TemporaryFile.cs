@@ -42,8 +42,8 @@ internal static class TemporaryFile
         }
     }
 
-    /// <summary>Deletes a folder whose files are all such files.</summary>
-    /// <exception cref="IOException">It failed, or the folder does not exist.</exception>
+    /// <summary>Deletes a directory whose files are all such files.</summary>
+    /// <exception cref="IOException">It failed, or the directory does not exist.</exception>
     public static void DeleteFolder(string path)
     {
         Array.ForEach(Directory.GetFiles(path), Delete);

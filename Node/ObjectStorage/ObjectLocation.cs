@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace DistDb.Node.ObjectStorage;
 
-/// <summary>A folder in an S3 bucket, written as <c>s3://bucket/prefix</c>.</summary>
+/// <summary>A directory in an S3 bucket, written as <c>s3://bucket/prefix</c>.</summary>
 /// <param name="Prefix">The common start of all keys, without a slash at either end; empty for the whole bucket.</param>
 internal sealed partial record ObjectLocation(string Bucket, string Prefix)
 {
@@ -17,10 +17,10 @@ internal sealed partial record ObjectLocation(string Bucket, string Prefix)
             ? new(match.Groups["bucket"].Value, match.Groups["prefix"].Value.Trim('/'))
             : null;
 
-    /// <summary>The key of an object in this folder.</summary>
+    /// <summary>The key of an object in this directory.</summary>
     public string KeyOf(string name) => Prefix.Length == 0 ? name : $"{Prefix}/{name}";
 
-    /// <summary>The location of an object in this folder, for messages.</summary>
+    /// <summary>The location of an object in this directory, for messages.</summary>
     public string Describe(string name) => $"{Scheme}{Bucket}/{KeyOf(name)}";
 
     public override string ToString() => Describe("").TrimEnd('/');

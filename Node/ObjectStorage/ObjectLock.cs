@@ -3,8 +3,8 @@ using System.Text;
 namespace DistDb.Node.ObjectStorage;
 
 /// <summary>
-/// A lock between nodes that share a folder in an object store. It avoids duplicate work, but a node that was paused may not know that it
-/// has lost the lock. The lock is an object with its holder and a number that changes with each write.
+/// A lock between nodes that share a directory in an object store. It avoids duplicate work, but a node that was paused may not know that
+/// it has lost the lock. The lock is an object with its holder and a number that changes with each write.
 /// </summary>
 /// <param name="store">The store, which must support conditional writes.</param>
 /// <param name="name">The name of the object.</param>

@@ -1,8 +1,8 @@
 namespace DistDb.Node.ObjectStorage;
 
 /// <summary>
-/// Objects in one folder of an S3 bucket. <see cref="ObjectUpload"/> and <see cref="ObjectDownload"/> transfer large ones. All errors are
-/// <see cref="ObjectStoreException"/>s. Thread safe.
+/// Objects in one directory of an S3 bucket. <see cref="ObjectUpload"/> and <see cref="ObjectDownload"/> transfer large ones. All errors
+/// are <see cref="ObjectStoreException"/>s. Thread safe.
 /// </summary>
 internal abstract class ObjectStore(ObjectLocation location, TimeProvider time) : IDisposable
 {
@@ -10,7 +10,7 @@ internal abstract class ObjectStore(ObjectLocation location, TimeProvider time) 
     public static IObjectStoreProvider? Provider =>
         Type.GetType("DistDb.S3.S3Provider, DistDb.S3") is { } type ? (IObjectStoreProvider?)Activator.CreateInstance(type) : null;
 
-    /// <summary>The folder.</summary>
+    /// <summary>The directory.</summary>
     public ObjectLocation Location { get; } = location;
 
     /// <summary>The clock.</summary>
@@ -20,7 +20,7 @@ internal abstract class ObjectStore(ObjectLocation location, TimeProvider time) 
     public abstract TimeSpan Timeout { get; }
 
     /// <summary>
-    /// Opens a folder with the standard configuration of AWS tools: <c>AWS_ENDPOINT_URL_S3</c>, <c>AWS_REGION</c>, credentials from the
+    /// Opens a directory with the standard configuration of AWS tools: <c>AWS_ENDPOINT_URL_S3</c>, <c>AWS_REGION</c>, credentials from the
     /// environment, a profile, or the machine's role. Sends no requests.
     /// </summary>
     /// <exception cref="ObjectStoreException">The configuration is incomplete or invalid.</exception>
@@ -35,7 +35,7 @@ internal abstract class ObjectStore(ObjectLocation location, TimeProvider time) 
     /// <param name="outageMax">How long the store may fail before the upload is given up.</param>
     public abstract ObjectUpload BeginUpload(string name, long bytesExpected, TimeSpan outageMax);
 
-    /// <summary>The names of all objects in the folder, without those in subfolders.</summary>
+    /// <summary>The names of all objects in the directory, without those in subdirectories.</summary>
     /// <param name="start">The start of the names to return.</param>
     public async Task<List<string>> ListAsync(string start, CancellationToken cancellationToken) =>
         (await ListWithSizesAsync(start, cancellationToken)).ConvertAll(found => found.Name);

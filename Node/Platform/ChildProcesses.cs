@@ -9,11 +9,11 @@ internal static partial class ChildProcesses
     private const int Terminate = 15;
 
     /// <summary>
-    /// Finds a program like a shell. <see cref="Process"/> would prefer the working folder to <c>PATH</c>, and miss scripts such as
+    /// Finds a program like a shell. <see cref="Process"/> would prefer the working directory to <c>PATH</c>, and miss scripts such as
     /// <c>npm.cmd</c> on Windows.
     /// </summary>
-    /// <param name="name">A path, or a name without a folder.</param>
-    /// <param name="lastFolder">A folder to search after those in <c>PATH</c>.</param>
+    /// <param name="name">A path, or a name without a directory.</param>
+    /// <param name="lastFolder">A directory to search after those in <c>PATH</c>.</param>
     /// <returns>The full path; null if there is no such executable file.</returns>
     public static string? FindProgram(string name, string lastFolder)
     {

@@ -7,9 +7,9 @@ internal static class CodeFolder
     private const UnixFileMode Readable = UnixFileMode.GroupRead | UnixFileMode.OtherRead;
     private const UnixFileMode Searchable = UnixFileMode.GroupExecute | UnixFileMode.OtherExecute;
 
-    /// <summary>Creates the folder if it is missing, and checks its owner and permissions.</summary>
+    /// <summary>Creates the directory if it is missing, and checks its owner and permissions.</summary>
     /// <param name="folder">Its path.</param>
-    /// <param name="isPrivate">Whether only this user may read a new folder, and the owners of its parents are checked too.</param>
+    /// <param name="isPrivate">Whether only this user may read a new directory, and the owners of its parents are checked too.</param>
     /// <returns>Its full path.</returns>
     /// <exception cref="IOException">It cannot be created, or another user controls it.</exception>
     /// <exception cref="UnauthorizedAccessException">It cannot be created.</exception>
@@ -19,7 +19,7 @@ internal static class CodeFolder
         Create(directory, isPrivate ? Private : Private | Readable | Searchable);
         RequireOwn(directory);
 
-        // The owner of any parent could rename the folder, and put another one in its place. On Windows, the root belongs to a service.
+        // The owner of any parent could rename the directory, and put another one in its place. On Windows, the root belongs to a service.
         for (var parent = directory.Parent; isPrivate && parent is not null && !OperatingSystem.IsWindows(); parent = parent.Parent)
         {
             RequireOwn(parent);
@@ -28,7 +28,7 @@ internal static class CodeFolder
         return directory.FullName;
     }
 
-    /// <summary>Writes a file into a prepared folder, unless it is already there and safe.</summary>
+    /// <summary>Writes a file into a prepared directory, unless it is already there and safe.</summary>
     /// <exception cref="IOException">It cannot be written.</exception>
     /// <exception cref="UnauthorizedAccessException">It cannot be written.</exception>
     public static void Write(string path, byte[] content)

@@ -17,8 +17,8 @@ internal static class FileRemoval
     /// <exception cref="IOException">It failed.</exception>
     public static void Replace(string source, string target) => Remove(target, () => File.Move(source, target, overwrite: true));
 
-    /// <summary>Deletes a folder with its content.</summary>
-    /// <exception cref="IOException">It failed, or the folder does not exist.</exception>
+    /// <summary>Deletes a directory with its content.</summary>
+    /// <exception cref="IOException">It failed, or the directory does not exist.</exception>
     public static void DeleteFolder(string path) => HostSystem.Current.Remove(() => Directory.Delete(path, recursive: true));
 
     private static void Remove(string path, Action remove)

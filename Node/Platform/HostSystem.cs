@@ -39,8 +39,8 @@ internal abstract class HostSystem
     /// <exception cref="IOException">It failed.</exception>
     public abstract void SyncFile(SafeFileHandle file, string path, bool onlyData);
 
-    /// <summary>Waits until the names in a folder are on disk.</summary>
-    /// <exception cref="IOException">The folder cannot be opened or synced.</exception>
+    /// <summary>Waits until the names in a directory are on disk.</summary>
+    /// <exception cref="IOException">The directory cannot be opened or synced.</exception>
     public abstract void SyncFolder(string folder);
 
     /// <summary>Whether an error of a write says that the disk is full.</summary>
@@ -74,7 +74,9 @@ internal abstract class HostSystem
     /// <exception cref="UnauthorizedAccessException">It failed.</exception>
     public virtual void Remove(Action remove) => remove();
 
-    /// <summary>Makes the files and folders that this process creates from now on private to its user, if the system can do that.</summary>
+    /// <summary>
+    /// Makes the files and directories that this process creates from now on private to its user, if the system can do that.
+    /// </summary>
     public virtual void RestrictNewFiles() { }
 
     /// <summary>Makes the standard input and output of this process UTF-8.</summary>

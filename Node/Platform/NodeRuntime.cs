@@ -163,13 +163,13 @@ internal class NodeRuntime(TimeProvider time)
     /// </summary>
     public virtual void AllowPreemption() { }
 
-    /// <summary>Performs the system call that writes a file or a folder's names to the disk. Every sync of a node passes here.</summary>
-    /// <param name="path">The file or folder.</param>
+    /// <summary>Performs the system call that writes a file or a directory's names to the disk. Every sync of a node passes here.</summary>
+    /// <param name="path">The file or directory.</param>
     /// <param name="sync">The call.</param>
     public virtual void Sync(string path, Action sync) => sync();
 
-    /// <summary>The free and the total bytes of the disk with a folder.</summary>
-    /// <exception cref="IOException">The folder is missing.</exception>
+    /// <summary>The free and the total bytes of the disk with a directory.</summary>
+    /// <exception cref="IOException">The directory is missing.</exception>
     /// <exception cref="ArgumentException">It is a network share on Windows.</exception>
     public virtual (long Free, long Capacity) MeasureDisk(string folder)
     {

@@ -39,7 +39,7 @@ internal class Unix : HostSystem
         SyncFile(handle, folder, onlyData: false);
     }
 
-    /// <summary>.NET does not open folders.</summary>
+    /// <summary>.NET does not open directories.</summary>
     private static SafeFileHandle OpenFolder(string path)
     {
         const int ReadOnly = 0;

@@ -50,7 +50,7 @@ internal sealed partial class Windows : HostSystem
 
     public override void SyncFolder(string folder)
     {
-        // FILE_FLAG_BACKUP_SEMANTICS opens a folder.
+        // FILE_FLAG_BACKUP_SEMANTICS opens a directory.
         const FileOptions AsFolder = (FileOptions)0x0200_0000;
         using var handle = Directory.Exists(folder)
             ? File.OpenHandle(folder, FileMode.Open, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete, AsFolder)

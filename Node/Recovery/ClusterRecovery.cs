@@ -32,7 +32,7 @@ internal static class ClusterRecovery
     /// Appends entries to the node's log which make it the only member and the master, and assigns the log to a new cluster, all in one
     /// transaction. At its next start, the node elects itself and applies its complete log.
     /// </summary>
-    /// <param name="folder">The stopped node's folder.</param>
+    /// <param name="folder">The stopped node's directory.</param>
     /// <param name="address">The node's URL in the new cluster.</param>
     /// <param name="initialMembership">The cluster's initial members; used only if the log contains no membership.</param>
     /// <exception cref="NodeLockedException">The node is running.</exception>

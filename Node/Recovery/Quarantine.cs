@@ -9,11 +9,11 @@ using DistDb.Node.Storage;
 namespace DistDb.Node.Recovery;
 
 /// <summary>
-/// Moves a stopped node's files to a separate folder. The node then starts as a new one, with an empty log that has another id, and copies
-/// all data from its peers. Nothing is deleted: operators can analyze the files and delete the folder later.
+/// Moves a stopped node's files to a separate directory. The node then starts as a new one, with an empty log that has another id, and
+/// copies all data from its peers. Nothing is deleted: operators can analyze the files and delete the directory later.
 /// <code>
 /// quarantine/&lt;UTC time&gt;/   raft.db*, databases/*, snapshots/*
-/// quarantine/unfinished    the name of that folder, while files are being moved to it
+/// quarantine/unfinished    the name of that directory, while files are being moved to it
 /// </code>
 /// </summary>
 internal static class Quarantine
@@ -25,9 +25,9 @@ internal static class Quarantine
     public static bool IsUnfinished(NodeFolder folder) => File.Exists(MarkerPath(folder));
 
     /// <summary>Moves the files, or the remaining ones after a crash. Everything is on disk when this returns.</summary>
-    /// <param name="folder">The folder of a stopped node.</param>
-    /// <param name="now">The current time, which becomes the name of the new folder.</param>
-    /// <returns>The new folder, or null if there was nothing to move.</returns>
+    /// <param name="folder">The directory of a stopped node.</param>
+    /// <param name="now">The current time, which becomes the name of the new directory.</param>
+    /// <returns>The new directory, or null if there was nothing to move.</returns>
     /// <exception cref="NodeLockedException">The node is running.</exception>
     /// <exception cref="IOException">A file cannot be moved; call this again after the cause is removed.</exception>
     /// <exception cref="UnauthorizedAccessException">A file cannot be moved.</exception>
@@ -73,7 +73,7 @@ internal static class Quarantine
             FolderSync.Flush(within);
         }
 
-        // Folders of snapshots that were being sent or received. They are empty now.
+        // Directories of snapshots that were being sent or received. They are empty now.
         foreach (var left in FoldersWithin.SelectMany(f => Directory.GetDirectories(Path.Combine(folder.Path, f))))
         {
             FileRemoval.DeleteFolder(left);
@@ -92,7 +92,7 @@ internal static class Quarantine
 
     private static IEnumerable<string> FoldersWithin => ["databases", "snapshots"];
 
-    /// <summary>Creates the marker, and returns the new folder. From now on, the next start completes the move.</summary>
+    /// <summary>Creates the marker, and returns the new directory. From now on, the next start completes the move.</summary>
     /// <exception cref="IOException">The marker cannot be written.</exception>
     public static string Begin(NodeFolder folder, DateTimeOffset now)
     {

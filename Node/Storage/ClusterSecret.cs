@@ -7,7 +7,7 @@ namespace DistDb.Node.Storage;
 
 /// <summary>
 /// The shared secret with which the cluster's nodes authenticate each other. It comes from the environment or a file. Without either,
-/// <c>&lt;data&gt;/cluster.secret</c> is used, which is created by the first node that starts in that folder.
+/// <c>&lt;data&gt;/cluster.secret</c> is used, which is created by the first node that starts in that directory.
 /// </summary>
 internal static class ClusterSecret
 {
@@ -42,7 +42,7 @@ internal static class ClusterSecret
                 );
     }
 
-    /// <summary>The full path of the data folder's own secret.</summary>
+    /// <summary>The full path of the data directory's own secret.</summary>
     public static string PathIn(string dataFolder) => Path.GetFullPath(Path.Combine(dataFolder, "cluster.secret"));
 
     /// <summary>Reads the secrets in a file, like <see cref="Parse"/>.</summary>
@@ -56,7 +56,7 @@ internal static class ClusterSecret
     }
 
     /// <summary>
-    /// Reads the data folder's own secret, or creates it if it does not exist. Safe if several nodes start at the same time.
+    /// Reads the data directory's own secret, or creates it if it does not exist. Safe if several nodes start at the same time.
     /// </summary>
     public static IReadOnlyList<byte[]> ReadOrCreate(string dataFolder)
     {

@@ -11,9 +11,9 @@ internal sealed class NodeFolder
 {
     private const string RaftLogName = "raft.db";
 
-    /// <summary>Creates the folder if it does not exist.</summary>
-    /// <exception cref="IOException">The folder cannot be created.</exception>
-    /// <exception cref="UnauthorizedAccessException">The folder cannot be created.</exception>
+    /// <summary>Creates the directory if it does not exist.</summary>
+    /// <exception cref="IOException">The directory cannot be created.</exception>
+    /// <exception cref="UnauthorizedAccessException">The directory cannot be created.</exception>
     public NodeFolder(string dataFolder, NodeId node)
     {
         Node = node;
@@ -21,9 +21,9 @@ internal sealed class NodeFolder
         Create();
     }
 
-    /// <summary>Creates missing folders, including those that were deleted while the node was running.</summary>
-    /// <exception cref="IOException">A folder cannot be created.</exception>
-    /// <exception cref="UnauthorizedAccessException">A folder cannot be created.</exception>
+    /// <summary>Creates missing directories, including those that were deleted while the node was running.</summary>
+    /// <exception cref="IOException">A directory cannot be created.</exception>
+    /// <exception cref="UnauthorizedAccessException">A directory cannot be created.</exception>
     public void Create()
     {
         // Other users cannot open any of the files, whatever permissions these have.
@@ -32,11 +32,11 @@ internal sealed class NodeFolder
         Directory.CreateDirectory(SnapshotPath);
     }
 
-    /// <summary>The path of a node's folder, which may not exist.</summary>
+    /// <summary>The path of a node's directory, which may not exist.</summary>
     public static string PathOf(string dataFolder, NodeId node) =>
         System.IO.Path.Combine(System.IO.Path.GetFullPath(dataFolder), $"node-{node}");
 
-    /// <summary>Whether a node has a log. Does not create its folder.</summary>
+    /// <summary>Whether a node has a log. Does not create its directory.</summary>
     public static bool HasLog(string dataFolder, NodeId node) => File.Exists(System.IO.Path.Combine(PathOf(dataFolder, node), RaftLogName));
 
     public NodeId Node { get; }

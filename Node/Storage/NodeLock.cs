@@ -5,8 +5,8 @@ using DistDb.Node.Platform;
 namespace DistDb.Node.Storage;
 
 /// <summary>
-/// Prevents two processes from using the same data folder. Keeps <c>node.lock</c> open with an exclusive lock, which the operating system
-/// releases when the process ends, even after a crash. The file contains the process id, for information.
+/// Prevents two processes from using the same data directory. Keeps <c>node.lock</c> open with an exclusive lock, which the operating
+/// system releases when the process ends, even after a crash. The file contains the process id, for information.
 /// </summary>
 internal sealed class NodeLock : IDisposable
 {
@@ -20,13 +20,13 @@ internal sealed class NodeLock : IDisposable
     private NodeLock(FileStream file) => _file = file;
 
     /// <summary>
-    /// Whether the folder still contains the locked file. False if the file was deleted, even if another process has created it again.
+    /// Whether the directory still contains the locked file. False if the file was deleted, even if another process has created it again.
     /// Compares the modification time of the open file with that of the file at the path; a process that takes the lock changes it.
     /// </summary>
     public bool IsInPlace =>
         !HostSystem.Current.CanRemoveOpenFiles || File.GetLastWriteTimeUtc(_file.SafeFileHandle) == File.GetLastWriteTimeUtc(_file.Name);
 
-    /// <exception cref="NodeLockedException">Another process uses the folder.</exception>
+    /// <exception cref="NodeLockedException">Another process uses the directory.</exception>
     /// <exception cref="IOException">The file cannot be written, for example because the disk is read-only or full.</exception>
     /// <exception cref="UnauthorizedAccessException">The file cannot be opened.</exception>
     public static NodeLock Acquire(string folder)
@@ -52,7 +52,7 @@ internal sealed class NodeLock : IDisposable
         return new(file);
     }
 
-    /// <summary>Checks that no node is running in a folder. Writes nothing.</summary>
+    /// <summary>Checks that no node is running in a directory. Writes nothing.</summary>
     /// <exception cref="IOException">A node is running, or has never run there.</exception>
     /// <exception cref="UnauthorizedAccessException">The file cannot be opened.</exception>
     public static void RequireFree(string folder) =>
@@ -61,5 +61,5 @@ internal sealed class NodeLock : IDisposable
     public void Dispose() => _file.Dispose();
 }
 
-/// <summary>A data folder is already in use.</summary>
+/// <summary>A data directory is already in use.</summary>
 internal sealed class NodeLockedException(string message, Exception inner) : Exception(message, inner);

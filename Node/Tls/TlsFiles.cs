@@ -27,6 +27,6 @@ internal sealed record TlsFiles(string? Certificate, string? Key, string? Ca)
 
 /// <summary>
 /// The content of the files. Used to detect changes, because names and modification times may stay the same if a symbolic link to the
-/// folder is replaced or a file is restored.
+/// directory is replaced or a file is restored.
 /// </summary>
 internal sealed record PemTexts(string? Certificate, string? Key, string? Ca);

@@ -298,8 +298,8 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
 
     /// <summary>
     /// Rejects a process that uses a member's id with another log than the recorded one while the process with the recorded log runs at the
-    /// member's address; otherwise null. A node that lost its log can return when its old process has ended. A copy of the member's folder
-    /// is rejected too if it advertises another address, because the cluster would follow it.
+    /// member's address; otherwise null. A node that lost its log can return when its old process has ended. A copy of the member's
+    /// directory is rejected too if it advertises another address, because the cluster would follow it.
     /// </summary>
     private AdmissionResult? TakenPlace(PeerIdentity other) =>
         _peers.TryGetValue(new(other.Node), out var known)

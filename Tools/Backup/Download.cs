@@ -11,7 +11,7 @@ using Microsoft.Data.Sqlite;
 namespace DistDb.Tools.Backup;
 
 /// <summary>Saves a backup to a file. The file gets its final name only when it is complete, verified and flushed to disk.</summary>
-/// <param name="target">The file, or a folder, in which the file gets the name proposed by the node.</param>
+/// <param name="target">The file, or a directory, in which the file gets the name proposed by the node.</param>
 /// <param name="mayOverwrite">Whether to overwrite an existing file.</param>
 /// <param name="isArchive">Whether the backup is an archive of several databases.</param>
 /// <param name="keys">The keys that encrypt the file; null for none.</param>
@@ -49,7 +49,7 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive,
 
         var part = path + ".part";
 
-        // Unencrypted data must never be in the target folder, but the check needs it in a file.
+        // Unencrypted data must never be in the target directory, but the check needs it in a file.
         using var folder = keys is null ? null : new TemporaryFolder();
         var plain = folder?.NewPath() ?? part;
         long bytes;

@@ -11,7 +11,7 @@ namespace DistDb.Tools.Backup;
 
 /// <summary>Rolls a backup forward by replaying archived log entries.</summary>
 /// <param name="target">The point to stop at.</param>
-/// <param name="archives">Folders with archived log segments.</param>
+/// <param name="archives">Directories with archived log segments.</param>
 /// <param name="extensions">The SQLite extensions that the nodes had loaded.</param>
 /// <param name="keys">The keys for an encrypted archive, or null.</param>
 /// <param name="console">Shows the progress and the result.</param>
@@ -26,7 +26,7 @@ internal sealed class Replay(
     /// <summary>The point to stop at.</summary>
     public PointInTimeTarget Target => target;
 
-    /// <summary>Folders with archived log segments.</summary>
+    /// <summary>Directories with archived log segments.</summary>
     public IReadOnlyList<string> Archives => archives;
 
     /// <summary>Creates a database file as of the target point and reports the result.</summary>
@@ -49,7 +49,7 @@ internal sealed class Replay(
         return path;
     }
 
-    /// <summary>Rolls the backups in a folder forward to the target point, and reports the results.</summary>
+    /// <summary>Rolls the backups in a directory forward to the target point, and reports the results.</summary>
     /// <exception cref="ToolException">The replay failed. Nothing was restored.</exception>
     public Task<PointInTimeReport> RollForwardAsync(
         ExtractedBackup backup,

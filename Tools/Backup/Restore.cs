@@ -39,7 +39,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
     public string? Timeline { get; init; }
 
     /// <summary>Restores one database, or all.</summary>
-    /// <param name="from">A file, a folder or bucket with backups, or <c>-</c> for standard input.</param>
+    /// <param name="from">A file, a directory or bucket with backups, or <c>-</c> for standard input.</param>
     /// <param name="source">The database in a backup of all; null for the one with the target's name.</param>
     /// <param name="target">The database to create or replace; null for all, or for the source.</param>
     /// <exception cref="ToolException">The backup cannot be used, or some of its databases were not restored.</exception>
@@ -221,7 +221,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
         }
     }
 
-    /// <summary>Saves the requested databases of a backup of all in the temporary folder, and returns their names.</summary>
+    /// <summary>Saves the requested databases of a backup of all in the temporary directory, and returns their names.</summary>
     private async Task<IReadOnlyList<string>> ExtractAsync(
         BackupSource backup,
         string path,

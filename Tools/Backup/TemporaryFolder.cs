@@ -1,14 +1,14 @@
 namespace DistDb.Tools.Backup;
 
-/// <summary>A temporary folder, deleted on dispose.</summary>
+/// <summary>A temporary directory, deleted on dispose.</summary>
 internal sealed class TemporaryFolder : IDisposable
 {
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-");
 
-    /// <summary>The folder.</summary>
+    /// <summary>The directory.</summary>
     public string FullName => _folder.FullName;
 
-    /// <summary>Returns an unused path in the folder.</summary>
+    /// <summary>Returns an unused path in the directory.</summary>
     public string NewPath() => Path.Combine(_folder.FullName, Guid.NewGuid().ToString("n"));
 
     /// <summary>Saves a stream to a new file.</summary>

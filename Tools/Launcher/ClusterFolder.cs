@@ -4,7 +4,7 @@ using DistDb.Node.Storage;
 
 namespace DistDb.Tools.Launcher;
 
-/// <summary>The data folder of <c>distdb cluster</c>: the nodes' folders and their secret, <c>logs/</c> and <c>tls/</c>.</summary>
+/// <summary>The data directory of <c>distdb cluster</c>: the nodes' directories and their secret, <c>logs/</c> and <c>tls/</c>.</summary>
 internal sealed class ClusterFolder(string path)
 {
     private const string NodePrefix = "node-";
@@ -59,7 +59,7 @@ internal sealed class ClusterFolder(string path)
             .Select(id => StoredMembers.Read(Root, id))
             .FirstOrDefault(members => members is not null);
 
-    /// <summary>Creates the folder, and an empty log for each node. Only this user can read logs.</summary>
+    /// <summary>Creates the directory, and an empty log for each node. Only this user can read logs.</summary>
     public void CreateLogs(IEnumerable<int> ids)
     {
         PrivateFiles.CreateFolder(Root);

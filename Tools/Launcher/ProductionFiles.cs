@@ -7,13 +7,14 @@ namespace DistDb.Tools.Launcher;
 
 /// <summary>The files that <c>distdb init</c> writes for a cluster (docs/production.md). Only their owner can read them.</summary>
 /// <param name="Nodes">The https addresses of the nodes, in the order of their ids.</param>
-/// <param name="BackupTarget">The folder or bucket for backups, without a final slash. The log is archived in its folder "log".</param>
+/// <param name="BackupTarget">The directory or bucket for backups, without a final slash. The log is archived in its directory
+/// "log".</param>
 internal sealed record ProductionFiles(IReadOnlyList<Uri> Nodes, string BackupTarget)
 {
     /// <summary>Where the service of the Debian package reads its settings.</summary>
     public const string SettingsFolder = "/etc/distdb";
 
-    /// <summary>The folder for backups that the Debian package creates.</summary>
+    /// <summary>The directory for backups that the Debian package creates.</summary>
     public const string BackupFolder = "/var/backups/distdb";
 
     /// <summary>The file with a line <c>id=address</c> for each node that <see cref="AddNode"/> has added.</summary>
@@ -24,13 +25,15 @@ internal sealed record ProductionFiles(IReadOnlyList<Uri> Nodes, string BackupTa
     /// <summary>Apple's systems reject a server's certificate that is valid for more than 825 days.</summary>
     public static TimeSpan CertificateLifetime { get; } = TimeSpan.FromDays(820);
 
-    /// <summary>The name of the folder with a node's files.</summary>
+    /// <summary>The name of the directory with a node's files.</summary>
     public static string FolderOf(int id) => $"node-{id}";
 
-    /// <summary>Creates new secrets, and writes the operator's files to a new folder, and those of each node to a folder in it.</summary>
+    /// <summary>
+    /// Creates new secrets, and writes the operator's files to a new directory, and those of each node to a directory in it.
+    /// </summary>
     /// <param name="now">The start of the certificates' lifetimes.</param>
     /// <exception cref="IOException">A file exists or cannot be written.</exception>
-    /// <exception cref="UnauthorizedAccessException">The folder cannot be created.</exception>
+    /// <exception cref="UnauthorizedAccessException">The directory cannot be created.</exception>
     public void WriteTo(string folder, DateTimeOffset now)
     {
         using var authority = new CertificateAuthority("DistDb cluster CA", now, _caLifetime);
@@ -56,10 +59,10 @@ internal sealed record ProductionFiles(IReadOnlyList<Uri> Nodes, string BackupTa
     }
 
     /// <summary>
-    /// Reads the addresses of the initial and the added nodes, by their ids. The nodes' folders do not show which ids are in use, because
-    /// operators move those folders to the machines.
+    /// Reads the addresses of the initial and the added nodes, by their ids. The nodes' directories do not show which ids are in use,
+    /// because operators move those directories to the machines.
     /// </summary>
-    /// <param name="folder">A folder that <see cref="WriteTo"/> has written.</param>
+    /// <param name="folder">A directory that <see cref="WriteTo"/> has written.</param>
     /// <exception cref="IOException">A file cannot be read.</exception>
     /// <exception cref="UnauthorizedAccessException">A file cannot be read.</exception>
     /// <exception cref="InvalidDataException">The settings of node 0 are missing, or a list of nodes is invalid.</exception>
@@ -91,11 +94,11 @@ internal sealed record ProductionFiles(IReadOnlyList<Uri> Nodes, string BackupTa
     }
 
     /// <summary>
-    /// Writes the folder of a node that joins the running cluster. Its settings are based on those of node 0, so that it gets what the
+    /// Writes the directory of a node that joins the running cluster. Its settings are based on those of node 0, so that it gets what the
     /// operator has added there, such as the credentials of an object store.
     /// </summary>
-    /// <param name="folder">A folder that <see cref="WriteTo"/> has written.</param>
-    /// <param name="authority">The CA of that folder.</param>
+    /// <param name="folder">A directory that <see cref="WriteTo"/> has written.</param>
+    /// <param name="authority">The CA of that directory.</param>
     /// <param name="id">The id of the new node.</param>
     /// <param name="node">Its https address.</param>
     /// <param name="others">The addresses of the nodes that it may join.</param>

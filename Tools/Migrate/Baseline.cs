@@ -4,7 +4,7 @@ using static System.FormattableString;
 namespace DistDb.Tools.Migrate;
 
 /// <summary>
-/// Records the first files of a folder as applied, without executing them: after another tool, or after they were squashed. One number
+/// Records the first files of a directory as applied, without executing them: after another tool, or after they were squashed. One number
 /// applies to many databases, so each one's own records must agree with it. Otherwise a tenant that is behind would skip a migration.
 /// </summary>
 internal static class Baseline

@@ -15,7 +15,7 @@ internal sealed class DatabaseState(DatabaseAnswer database)
     /// <summary>The number of files that it has applied; null if it has not been read.</summary>
     public int? AppliedCount { get; set; }
 
-    /// <summary>The position of its first record that does not match the folder, from 0; null if all match.</summary>
+    /// <summary>The position of its first record that does not match the directory, from 0; null if all match.</summary>
     public int? MismatchPosition { get; set; }
 
     /// <summary>The name of the last of these files, or null.</summary>
@@ -36,6 +36,6 @@ internal sealed class DatabaseState(DatabaseAnswer database)
     /// <summary>Why it cannot be migrated, or null.</summary>
     public string? Error { get; set; }
 
-    /// <summary>Whether the <see cref="Error"/> is that its records do not match the folder.</summary>
+    /// <summary>Whether the <see cref="Error"/> is that its records do not match the directory.</summary>
     public bool IsMismatch { get; set; }
 }

@@ -5,7 +5,7 @@ namespace DistDb.Tools.Migrate;
 
 /// <summary>The records of another tool in a database. Without a baseline, the files that it has applied would run a second time.</summary>
 /// <param name="Table">The tool's table.</param>
-/// <param name="Applied">The numbers of the folder's files that it has applied; null if its records cannot be interpreted.</param>
+/// <param name="Applied">The numbers of the directory's files that it has applied; null if its records cannot be interpreted.</param>
 /// <param name="IsEmpty">Whether the table has no rows, as after a first migration that has failed.</param>
 internal sealed record ForeignHistory(string Table, IReadOnlyList<long>? Applied, bool IsEmpty = false)
 {
@@ -95,7 +95,7 @@ internal sealed record ForeignHistory(string Table, IReadOnlyList<long>? Applied
         return tables.FirstOrDefault(table => table.Condition is not null).Key is { } empty ? new(empty, [], IsEmpty: true) : null;
     }
 
-    /// <summary>The numbers of the folder's scripts that EF Core has recorded; null if a file is no such script.</summary>
+    /// <summary>The numbers of the directory's scripts that EF Core has recorded; null if a file is no such script.</summary>
     private static async Task<List<long>?> ReadEfCoreAsync(
         DistDbConnection connection,
         MigrationFolder folder,

@@ -3,7 +3,7 @@ using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Migrate;
 
-/// <summary><c>distdb migrate</c>: applies a folder of numbered SQL files to many databases.</summary>
+/// <summary><c>distdb migrate</c>: applies a directory of numbered SQL files to many databases.</summary>
 internal static class MigrateTool
 {
     /// <summary>Enough to rebuild a large table.</summary>

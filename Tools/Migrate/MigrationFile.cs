@@ -12,7 +12,7 @@ internal sealed class MigrationFile
     private readonly List<MigrationStatement> _resets = [];
 
     /// <param name="number">The number at the beginning of its name.</param>
-    /// <param name="name">Its path within the folder.</param>
+    /// <param name="name">Its path within the directory.</param>
     /// <param name="text">Its content.</param>
     /// <exception cref="ToolException">The file cannot run as one transaction.</exception>
     public MigrationFile(long number, string name, string text)

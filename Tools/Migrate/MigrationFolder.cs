@@ -4,10 +4,10 @@ using System.Text.Json;
 
 namespace DistDb.Tools.Migrate;
 
-/// <summary>The migrations in a folder, ordered by number. A database must have applied the first ones, and no others.</summary>
+/// <summary>The migrations in a directory, ordered by number. A database must have applied the first ones, and no others.</summary>
 internal sealed class MigrationFolder
 {
-    /// <summary>Some tools write a numbered folder for each migration, with this file in it.</summary>
+    /// <summary>Some tools write a numbered directory for each migration, with this file in it.</summary>
     private const string NestedName = "migration.sql";
 
     /// <summary>Drizzle applies the files that this one lists, in its order.</summary>
@@ -35,7 +35,7 @@ internal sealed class MigrationFolder
     /// <summary>When Drizzle has generated each file, in milliseconds since 1970 UTC; empty without a journal.</summary>
     public IReadOnlyList<long> JournalTimes { get; private init; } = [];
 
-    /// <summary>Reads the SQL files of a folder. Refuses whatever else may be a migration.</summary>
+    /// <summary>Reads the SQL files of a directory. Refuses whatever else may be a migration.</summary>
     /// <exception cref="ToolException">There is no migration, or one is invalid.</exception>
     public static MigrationFolder Read(string path)
     {
@@ -56,7 +56,7 @@ internal sealed class MigrationFolder
         }
     }
 
-    /// <summary>Explains why the files that a database has applied are not the first ones of this folder; null if they are.</summary>
+    /// <summary>Explains why the files that a database has applied are not the first ones of this directory; null if they are.</summary>
     /// <param name="applied">The database's records, by number.</param>
     public string? FindMismatch(IReadOnlyList<MigrationRecord> applied)
     {
@@ -89,7 +89,7 @@ internal sealed class MigrationFolder
     public int CountMatching(IReadOnlyList<MigrationRecord> applied) =>
         applied.Zip(Files, (record, file) => record with { Name = file.Record.Name } == file.Record).TakeWhile(matches => matches).Count();
 
-    /// <summary>The path of the script that a file or subfolder stands for; null if it is no migration.</summary>
+    /// <summary>The path of the script that a file or subdirectory stands for; null if it is no migration.</summary>
     private static string? FindScript(FileSystemInfo entry) =>
         (entry, entry.Extension.ToUpperInvariant()) switch
         {

@@ -92,8 +92,8 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
         var readsAll = !executes || (mode == MigrationMode.Apply && KeepsGoing);
         await ForEachAsync("Reading", readsAll ? states : [.. states.Take(ReadAheadCount)], ReadAsync, cancellation);
 
-        // A tenant may have changed its records. But if several databases contradict a file, and fewer confirm it, the folder has changed.
-        // Databases that have not applied the file say nothing about it.
+        // A tenant may have changed its records. But if several databases contradict a file, and fewer confirm it, the directory has
+        // changed. Databases that have not applied the file say nothing about it.
         IsFolderChanged = _states
             .Where(state => state.MismatchPosition is not null)
             .CountBy(state => state.MismatchPosition!.Value)

@@ -33,7 +33,7 @@ internal sealed class MigrationTransaction
         && _steps.Exists(step => step.Statement is { Line: not null } and ({ Statement.ChangesRows: true } or { DroppedTable: not null }));
 
     /// <summary>Applies and records a file.</summary>
-    /// <param name="position">Its position in the folder, which must be the number of files that the database has applied.</param>
+    /// <param name="position">Its position in the directory, which must be the number of files that the database has applied.</param>
     /// <exception cref="MigrationException">It failed.</exception>
     public static Task ApplyAsync(
         MatchingDatabases databases,

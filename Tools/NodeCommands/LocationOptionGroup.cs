@@ -54,7 +54,7 @@ internal sealed class LocationOptionGroup
 
     public IEnumerable<Option> All => [_host, _basePort, _port, _advertise, Data, _peers, _dnsServer];
 
-    /// <summary>Reads the data folder and the nodes' addresses.</summary>
+    /// <summary>Reads the data directory and the nodes' addresses.</summary>
     /// <param name="nodeCount">The number of nodes, excluding node 0.</param>
     /// <param name="scheme">The URL scheme of nodes without an explicit address.</param>
     /// <exception cref="SettingsException">A value is invalid.</exception>

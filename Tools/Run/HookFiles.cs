@@ -8,10 +8,10 @@ internal static class HookFiles
 {
     private static readonly string[] _names = ["DistDb.StartupHook.dll", "DistDb.Sqlite.dll", "DistDb.Data.dll"];
 
-    /// <summary>Writes them into a folder, and returns the value for <c>DOTNET_STARTUP_HOOKS</c>.</summary>
-    /// <param name="folder">The folder, which is created if necessary.</param>
+    /// <summary>Writes them into a directory, and returns the value for <c>DOTNET_STARTUP_HOOKS</c>.</summary>
+    /// <param name="folder">The directory, which is created if necessary.</param>
     /// <param name="isPrivate">False to let other users read it, because images are often built as root and run as another user.</param>
-    /// <exception cref="IOException">The folder cannot be written, or another user controls it.</exception>
+    /// <exception cref="IOException">The directory cannot be written, or another user controls it.</exception>
     public static string Extract(string folder, bool isPrivate)
     {
         folder = CodeFolder.Prepare(folder, isPrivate);
@@ -20,11 +20,11 @@ internal static class HookFiles
     }
 
     /// <summary>
-    /// Like <see cref="Extract"/>, into a private folder of this user and version that stays. Processes that outlive the program, such as
-    /// the build servers of <c>dotnet ef</c>, inherit the variable, and their children cannot start if its file is gone.
+    /// Like <see cref="Extract"/>, into a private directory of this user and version that stays. Processes that outlive the program, such
+    /// as the build servers of <c>dotnet ef</c>, inherit the variable, and their children cannot start if its file is gone.
     /// </summary>
-    /// <param name="fallback">A private folder, for a user without a safe and writable home, as in many services.</param>
-    /// <exception cref="IOException">That folder cannot be used either.</exception>
+    /// <param name="fallback">A private directory, for a user without a safe and writable home, as in many services.</param>
+    /// <exception cref="IOException">That directory cannot be used either.</exception>
     public static string ExtractForUser(string fallback)
     {
         var home = Environment.GetFolderPath(Environment.SpecialFolder.LocalApplicationData, Environment.SpecialFolderOption.DoNotVerify);

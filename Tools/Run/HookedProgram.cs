@@ -54,7 +54,7 @@ internal static class HookedProgram
         {
             signals.ForEach(signal => signal.Dispose());
 
-            // Systems clean up old temporary folders, and a server runs for months.
+            // Systems clean up old temporary directories, and a server runs for months.
             if (Directory.Exists(folder))
             {
                 Directory.Delete(folder, recursive: true);

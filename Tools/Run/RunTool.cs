@@ -110,7 +110,7 @@ internal sealed class RunTool
     {
         var (files, databases) = (parsed.GetValue(_files)!, parsed.GetValue(_databases)!);
 
-        // The program, or a child of it, may have another working folder.
+        // The program, or a child of it, may have another working directory.
         files = Array.ConvertAll(files, file => Path.GetFileName(file) == file && !File.Exists(file) ? file : Path.GetFullPath(file));
         int[] counts = [files.Except([""]).Count(), databases.Length, databases.Distinct(StringComparer.OrdinalIgnoreCase).Count()];
         if (files is [] || counts.Any(count => count != files.Length))

@@ -20,8 +20,8 @@ internal sealed class ShellHistory
     public IReadOnlyList<string> Entries => _entries;
 
     /// <summary>
-    /// The path from <c>DISTDB_SHELL_HISTORY</c> or, by default, in the user's state folder (XDG). Null for no history, if the variable is
-    /// empty.
+    /// The path from <c>DISTDB_SHELL_HISTORY</c> or, by default, in the user's state directory (XDG). Null for no history, if the variable
+    /// is empty.
     /// </summary>
     public static string? DefaultPath()
     {

@@ -11,7 +11,7 @@ public sealed class DistDbResource(string name) : Resource(name), IResourceWithC
     /// <summary>The nodes. The first one is the master.</summary>
     public IReadOnlyList<DistDbNodeResource> Nodes => _nodes;
 
-    /// <summary>The folder for the files of all nodes.</summary>
+    /// <summary>The directory for the files of all nodes.</summary>
     public string DataFolder { get; internal set; } = Path.Combine(Path.GetTempPath(), $"distdb-{Guid.NewGuid():n}");
 
     /// <summary>The connection string for the database <c>main</c>, with the addresses of all nodes.</summary>

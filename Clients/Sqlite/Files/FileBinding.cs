@@ -178,7 +178,7 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
         );
     }
 
-    /// <summary>Imports the file if there is one, and writes the marker. Returns null if the folder can have no files.</summary>
+    /// <summary>Imports the file if there is one, and writes the marker. Returns null if the directory can have no files.</summary>
     private Marker? PlaceMarker(RemoteDatabase database, bool creates)
     {
         if (!HasFile)

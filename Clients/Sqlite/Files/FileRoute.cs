@@ -12,7 +12,8 @@ internal abstract class FileRoute
         OperatingSystem.IsWindows() || OperatingSystem.IsMacOS() ? StringComparer.OrdinalIgnoreCase : StringComparer.Ordinal;
 
     /// <summary>Creates the route for a name or a path.</summary>
-    /// <param name="file">The name or path. A name means the marker in the working folder, if an earlier start has made one there.</param>
+    /// <param name="file">The name or path. A name means the marker in the working directory, if an earlier start has made one
+    /// there.</param>
     /// <param name="database">Its database.</param>
     /// <param name="onBound">Receives the path that a name gets later.</param>
     public static FileRoute Of(string file, DistDbDataSource database, Action<string>? onBound = null)

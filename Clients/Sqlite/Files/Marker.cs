@@ -23,7 +23,7 @@ internal sealed partial record Marker(string Database, string Servers, string Pa
     /// Locks a path against other writers of its marker, until the result is disposed or the process ends. Returns null if one has the
     /// lock. A lock on the file itself would move away with it, and make the application's copies fail.
     /// </summary>
-    /// <exception cref="IOException">The folder cannot be written.</exception>
+    /// <exception cref="IOException">The directory cannot be written.</exception>
     public static FileStream? TryLock(string path)
     {
         try

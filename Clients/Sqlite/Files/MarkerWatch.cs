@@ -8,7 +8,7 @@ namespace DistDb.Sqlite.Files;
 /// </para>
 /// </summary>
 /// <param name="path">The marker's file.</param>
-/// <param name="found">Its content; null if the folder cannot have one.</param>
+/// <param name="found">Its content; null if the directory cannot have one.</param>
 internal sealed class MarkerWatch(string path, Marker? found)
 {
     private readonly object _lock = new();

@@ -443,7 +443,7 @@ internal sealed class BackupEndpoints(
         };
     }
 
-    /// <summary>Runs a handler with its own temporary folder. Only a few run at the same time.</summary>
+    /// <summary>Runs a handler with its own temporary directory. Only a few run at the same time.</summary>
     public async Task<IResult> TransferAsync(HttpContext context, Func<string, Task<IResult>> handle)
     {
         using var slot = (ClientAccess.Of(context).Share is null ? gates.Transfers : gates.Downloads).Enter(context);

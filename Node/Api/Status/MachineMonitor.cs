@@ -21,7 +21,7 @@ internal sealed class MachineMonitor(
     TimeProvider time
 )
 {
-    /// <summary>Nodes report their status several times a second; folders and limits are read less often.</summary>
+    /// <summary>Nodes report their status several times a second; directories and limits are read less often.</summary>
     private static readonly TimeSpan _readInterval = TimeSpan.FromSeconds(10);
 
     private readonly Lock _lock = new();

@@ -198,7 +198,7 @@ internal sealed record BlockedWritesStatus(string Database, int Count, double Lo
 internal sealed record OutboxStatus(int Waiting, int Conflicts, long Bytes, long MaxBytes);
 
 /// <summary>A node's scheduled backups.</summary>
-/// <param name="Target">Their folder or bucket.</param>
+/// <param name="Target">Their directory or bucket.</param>
 /// <param name="KeptCount">How many are kept.</param>
 /// <param name="NextAt">When the node makes its next attempt; in the past during one, and null before the first.</param>
 /// <param name="LastFailure">Null if there was none since the node's start.</param>
@@ -218,7 +218,7 @@ internal sealed record BackupScheduleStatus(
 );
 
 /// <summary>A node's log archive.</summary>
-/// <param name="Target">Its folder or bucket.</param>
+/// <param name="Target">Its directory or bucket.</param>
 /// <param name="IntervalS">Seconds after which a file is completed.</param>
 /// <param name="LagS">Seconds since the oldest entry that is not archived was committed, or since the node's start; zero for none.</param>
 /// <param name="LastFailure">Null if there was none since the node's start.</param>

@@ -146,7 +146,8 @@ template:
           {{- if .Values.backup.claimName }}
           - { name: backups, mountPath: /var/backups/distdb }
           {{- end }}
-          # Whole folders, because Kubernetes does not update single files. Nodes load new certificates and cluster secrets by themselves.
+          # Whole directories, because Kubernetes does not update single files. Nodes load new certificates and cluster secrets by
+          # themselves.
           {{- range $name, $secret := $secrets }}
           {{- if $secret }}
           - { name: {{ $name }}, mountPath: /etc/distdb/{{ $name }}, readOnly: true }
