@@ -7,7 +7,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Aspire.Hosting;
 
-/// <summary>Adds DistDb, the replicated SQLite, to an app host.</summary>
+/// <summary>Adds DistDb (replicated SQLite) to an app host.</summary>
 public static partial class DistDbBuilderExtensions
 {
     /// <summary>
@@ -82,7 +82,7 @@ public static partial class DistDbBuilderExtensions
 
     /// <summary>Keeps the data in a directory when the app host stops.</summary>
     /// <param name="builder">The cluster. Its first port must be set, because the nodes store their addresses with the data.</param>
-    /// <param name="path">The directory; relative to the one of the app host.</param>
+    /// <param name="path">The directory, relative to the app host's directory.</param>
     /// <exception cref="InvalidOperationException"><see cref="AddDistDb"/> was called without a port.</exception>
     public static IResourceBuilder<DistDbResource> WithDataFolder(this IResourceBuilder<DistDbResource> builder, string path)
     {

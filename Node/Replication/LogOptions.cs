@@ -46,8 +46,8 @@ internal sealed record LogOptions
             .Add(
                 "--log-tail-bytes",
                 SettingGroup.Advanced,
-                "Maximum size in bytes of the log entries kept for nodes that were offline. Within both limits, the log keeps a tenth "
-                    + "of the databases' size, and at least 16 MiB.",
+                "Maximum size in bytes of the log entries kept for nodes that were offline. Within this limit and --log-tail, the log "
+                    + "keeps a tenth of the databases' size, and at least 16 MiB.",
                 SettingValues.Bytes(1),
                 options => options.TailBytesMax,
                 (options, value) => options with { TailBytesMax = value }

@@ -39,7 +39,7 @@ internal sealed record ReplicationOptions
     /// <summary>How long the nodes of a new cluster wait for all of them before a majority is enough. Default 3 s.</summary>
     public TimeSpan FormationTimeout { get; init; } = TimeSpan.FromSeconds(3);
 
-    /// <summary>The SQLite libraries that this node can use, the newest first. Default: all that are available.</summary>
+    /// <summary>The SQLite libraries that this node can use, the newest first. Default: only the bundled one.</summary>
     public IReadOnlyList<SqliteLibrary> SqliteLibraries { get; init; } = [SqliteLibrary.Bundled];
 
     /// <summary>Which nodes accept schema changes in a new cluster. Default: the master.</summary>

@@ -44,9 +44,9 @@ internal static class BenchTool
             Measure throughput and latency
 
             Each client sends its next request when the previous one completes. The benchmark creates a database (or, with
-            --database, a table) and drops it at the end; both require the master. It does not change other data, but its writes
-            appear in the query history. If a node fails, its clients continue on another one, and the errors are counted. Exits
-            with 1 if there were errors.
+            --database, a table) and drops it at the end; by default, both require the master. It does not change other data, but
+            its writes appear in the query history. If a node fails, its clients continue on another one, and the errors are
+            counted. Exits with 1 if there were errors.
 
             Examples:
               distdb bench

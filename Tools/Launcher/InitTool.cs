@@ -22,7 +22,9 @@ internal static class InitTool
         };
         var to = new Option<string>("--to")
         {
-            Description = "The directory to create. With --add or --renew, the existing directory, by default the current one or cluster",
+            Description =
+                "The directory to create. With --add or --renew, the existing one; "
+                + "the current directory is used if it contains ca.key",
             HelpName = "directory",
             DefaultValueFactory = _ => "cluster",
         };
@@ -33,7 +35,7 @@ internal static class InitTool
             DefaultValueFactory = _ => ProductionFiles.BackupFolder,
         };
         var add = new Option<bool>("--add") { Description = "Write the files for one more machine, which joins the running cluster" };
-        var renew = new Option<bool>("--renew") { Description = "Write new certificates for all nodes, which need no restart for them" };
+        var renew = new Option<bool>("--renew") { Description = "Renew the certificates of all nodes; no restart is needed" };
         var command = new Command(
             "init",
             """
@@ -177,9 +179,11 @@ internal static class InitTool
         return nodes.CountBy(node => node).FirstOrDefault(same => same.Value > 1).Key is { } repeated
                 ? throw WrongUsage($"{repeated.Authority} would be the address of two nodes; each node needs its own host or port")
             : nodes.DistinctBy(node => node.IsLoopback).Count() > 1
-                ? throw WrongUsage("Other machines cannot reach a node at a loopback address; give its name in the network")
+                ? throw WrongUsage(
+                    "Other machines cannot reach a node at a loopback address; use a host name or address that they can reach"
+                )
             : nodes.Find(node => node.Port < UnprivilegedPortMin) is { } low
-                ? throw WrongUsage($"The service cannot use the port {low.Port}; choose one from {UnprivilegedPortMin} on")
+                ? throw WrongUsage($"The service cannot use the port {low.Port}; choose {UnprivilegedPortMin} or higher")
             : nodes.Count > NodeLocation.NodeCountMax + 1 ? throw WrongUsage($"A cluster has at most {NodeLocation.NodeCountMax + 1} nodes")
             : nodes;
     }

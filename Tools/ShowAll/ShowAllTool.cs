@@ -17,7 +17,7 @@ internal static class ShowAllTool
     {
         var count = new Argument<int?>("count")
         {
-            Description = "Expected number of databases: one for the master and one for each other node [default: from the cluster]",
+            Description = "Expected number of nodes, including the master [default: from the cluster]",
             Arity = ArgumentArity.ZeroOrOne,
             CustomParser = result => IntegerOption.Parse(result, result.Tokens[0].Value, "<count>", 1, DatabaseCountMax),
         };

@@ -178,7 +178,7 @@ internal sealed partial class AuditLog(Func<TokenSet?> getTokens, TimeProvider t
     [LoggerMessage(
         EventId = 606,
         Level = LogLevel.Warning,
-        Message = "Audit: there were {Max} events for {Kind} within a minute. Further ones of this minute are only counted."
+        Message = "Audit: there were {Max} events for {Kind} within a minute. Further events in this minute are counted, but not logged."
     )]
     private partial void LogLimited(int max, string kind);
 

@@ -57,7 +57,7 @@ internal static class DatabaseStatement
             : !isCreate ? new DropDatabaseOperation(name.Value, isLenient)
             : template is null ? new CreateDatabaseOperation(name.Value, isLenient, foreignKeys)
             : foreignKeys ? new CopyDatabaseOperation(name.Value, ReadTemplate(template).Value, isLenient)
-            : throw Bad("A copy enforces foreign keys if its template does. Nothing was done; omit \"foreign_keys\".");
+            : throw Bad("A copy inherits the foreign key setting of its template. Nothing was done; omit \"foreign_keys\".");
     }
 
     private static DatabaseName ReadName(string text) =>

@@ -131,7 +131,7 @@ internal static unsafe class VectorSearch
         var k = sqlite.sqlite3_value_type(limit) is Sqlite3.TypeInteger or Sqlite3.TypeReal ? sqlite.sqlite3_value_double(limit) : -1;
         if (k < 0 || !double.IsInteger(k))
         {
-            throw new FormatException($"The number of rows must be an integer from 0. {Usage}");
+            throw new FormatException($"The number of rows must be a non-negative integer. {Usage}");
         }
 
         if (Run(cursor, FindIndex, name) is var found and not Sqlite3.Ok)

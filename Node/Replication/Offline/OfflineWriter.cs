@@ -105,7 +105,7 @@ internal sealed class OfflineWriter(Outbox outbox, OfflineService host, OfflineO
             )
         : known.Conflict is { Failure.Detail: var reason }
             ? new WriteResult.NotDone(
-                new(FailureCode.Conflict, $"The write is a conflict in this node's outbox; retry or discard it (GET /outbox). {reason}")
+                new(FailureCode.Conflict, $"This node's outbox lists the write as a conflict; retry or discard it (GET /outbox). {reason}")
             )
         : new WriteResult.Tentative(known.Id, known.Index, known.Results);
 

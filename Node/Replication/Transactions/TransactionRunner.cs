@@ -247,7 +247,7 @@ internal sealed class TransactionRunner(
     private static Failure MayBeReplaced { get; } =
         new(
             FailureCode.TransactionLost,
-            "The database was written during the transaction, and a node that was restarted or has caught up cannot tell whether it was "
+            "The database changed during the transaction, and after a restart or catch-up, the node cannot rule out that it was "
                 + "restored. The transaction was rolled back; run it again from the beginning."
         );
 

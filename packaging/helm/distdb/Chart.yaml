@@ -1,6 +1,6 @@
 apiVersion: v2
 name: distdb
-description: A cluster of DistDb, the replicated SQLite. One release is one cluster.
+description: A cluster of DistDb (replicated SQLite). One release is one cluster.
 type: application
 version: 0.7.0
 appVersion: 0.7.0

@@ -80,7 +80,7 @@ internal static class SqlRefusals
             "EXPLAIN CREATE TABLE x(a)"
         ),
         new(
-            "virtual tables, except of `fts3`, `fts4`, `fts4aux`, `fts3tokenize`, `fts5`, `fts5vocab`, `rtree`, `rtree_i32`, `geopoly`",
+            "virtual tables, except `fts3`, `fts4`, `fts4aux`, `fts3tokenize`, `fts5`, `fts5vocab`, `rtree`, `rtree_i32`, `geopoly`",
             "CREATE VIRTUAL TABLE x USING dbstat",
             "CREATE VIRTUAL TABLE x USING csv(filename = '/etc/passwd')",
             "CREATE VIRTUAL TABLE x USING json_each",

@@ -114,9 +114,9 @@ public sealed class VectorTests : IDisposable
     }
 
     [Theory]
-    [InlineData("'i', '[1,0]', -1", "*integer from 0*")]
-    [InlineData("'i', '[1,0]', 1.5", "*integer from 0*")]
-    [InlineData("'i', '[1,0]', NULL", "*integer from 0*")]
+    [InlineData("'i', '[1,0]', -1", "*non-negative integer*")]
+    [InlineData("'i', '[1,0]', 1.5", "*non-negative integer*")]
+    [InlineData("'i', '[1,0]', NULL", "*non-negative integer*")]
     [InlineData("'i', '[1]', 1", "*different: 1 != 2*")]
     [InlineData("'i', '[1,0]'", "Use vector_top_k*")]
     [InlineData("'t', '[1,0]', 1", "no such vector index: t")]

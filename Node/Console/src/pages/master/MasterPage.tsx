@@ -21,7 +21,8 @@ export default function MasterPage() {
     <Page title="Master" description={master && `Node ${master.id} at ${master.origin} is the master, which can always change the schema.`}>
       {master && !master.reachable && (
         <Alert color="yellow" role="status" icon={<AlertIcon />} title={`The master (node ${master.id}) is not responding`}>
-          Reads and row writes still work. To change the schema, restart the master, or promote another node under Nodes.
+          Reads and row writes still work. Restores and imports fail, and so do schema changes unless all nodes accept them. Restart the
+          master, or promote another node under Nodes.
         </Alert>
       )}
       <Tabs value={shown.path} onChange={value => value !== null && navigate('master', value)} keepMounted={false}>
