@@ -2,11 +2,12 @@
 # Upgrades a cluster under load from an earlier version to this one, with a stop of all nodes. It also tests a rolling upgrade, from this
 # version to a copy of it that claims the next protocol version and log format.
 # Usage: tests/run.sh upgrade [REVISION]
-#   REVISION  the earlier version; default: the newest in tests/Fixtures/release-*.commit
+#   REVISION  the earlier version; default: the newest in tests/Fixtures/release-*.commit, other than this version's own
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 
-release=$(find tests/Fixtures -name 'release-*.commit' | sort --version-sort | tail -n 1)
+version=$(dotnet msbuild DistDb.csproj -getProperty:Version)
+release=$(find tests/Fixtures -name 'release-*.commit' ! -name "release-$version.commit" | sort --version-sort | tail -n 1)
 revision=${1:-$(cat "$release")}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
