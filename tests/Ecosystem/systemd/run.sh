@@ -24,7 +24,7 @@ if [[ ${1:-} != --inside ]]; then
   exit
 fi
 
-page=$PWD/docs/production.md work=$2 hosts=(10.77.0.1 10.77.0.2 10.77.0.3 10.77.0.4)
+page=$PWD/docs/production.md runbook=$PWD/docs/runbook.md work=$2 hosts=(10.77.0.1 10.77.0.2 10.77.0.3 10.77.0.4)
 cd "$work"
 dpkg-deb --extract distdb_*.deb own
 PATH=$work/own/usr/bin:$PATH
@@ -102,8 +102,8 @@ echo "- a fourth machine joins, and returns after a restart"
 in_cluster 10
 in_cluster 11
 start "${hosts[3]}"
-is_voter() { in_cluster 12 | tee /dev/stderr | grep "${hosts[3]}.* voter "; }
-wait_until "the fourth node does not vote" is_voter
+is_voter() { in_cluster 12 | tee /dev/stderr | grep "$1.* voter "; }
+wait_until "the fourth node does not vote" is_voter "${hosts[3]}"
 ./on "${hosts[3]}" systemctl restart distdb
 wait_until "doctor is not content" is_healthy
 
@@ -112,6 +112,20 @@ echo "- systemd restarts a node after a crash, and after an upgrade"
 wait_until "the node has not returned" ./on "${hosts[2]}" 'systemctl show -p NRestarts distdb | grep =1; systemctl is-active distdb'
 ./on "${hosts[2]}" 'dpkg -i /distdb_*.deb; systemctl is-active distdb'
 wait_until "doctor is not content" is_healthy
+
+echo "- the runbook's forms for the service recover from a lost majority"
+for host in "${hosts[@]}"; do
+  ./on "$host" systemctl stop distdb
+done
+recover=$(grep -o 'runuser [^`]*' "$runbook")
+./on "${hosts[0]}" "${recover/PEERS/$(sed -n 's/^DISTDB_PEERS=//p' cluster/node-0/distdb.env)} --force --yes; systemctl start distdb"
+wait_until "the survivor lacks the order" ./on "${hosts[0]}" 'cd /etc/distdb; distdb shell shop -c "SELECT * FROM orders" | grep coffee'
+for id in 1 2; do
+  rebuild="node $id 2 --rebuild --join https://${hosts[0]}:8080"
+  ./on "${hosts[id]}" "sed -i 's|^DISTDB_START=.*|DISTDB_START=\"$rebuild\"|' /etc/distdb/distdb.env; systemctl restart distdb"
+  wait_until "node $id does not vote" is_voter "${hosts[id]}"
+done
+in_cluster 8 | grep coffee || fail "a rebuilt node does not return the order"
 
 echo "- doctor finds a key that all users can read"
 ./on "${hosts[2]}" 'chmod 755 /etc/distdb; chmod 644 /etc/distdb/node.key'
