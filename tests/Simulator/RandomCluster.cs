@@ -261,12 +261,14 @@ internal sealed class RandomCluster : SimulatedCluster
     }
 
     /// <summary>Sends a write with a new idempotency key to random nodes, until one of them reports success.</summary>
-    public async Task<WriteResult.Done> PersistAsync(WriteCommand write)
+    /// <param name="write">The write.</param>
+    /// <param name="isWanted">Selects the machines; null for all.</param>
+    public async Task<WriteResult.Done> PersistAsync(WriteCommand write, Func<SimulatedMachine, bool>? isWanted = null)
     {
         write = write.Operation is null ? write with { IdempotencyKey = $"write-{NextNumber()}" } : write;
         while (true)
         {
-            if (await WriteAsync(await DrawProcessAsync(), write) is WriteResult.Done done)
+            if (await WriteAsync(await DrawProcessAsync(isWanted), write) is WriteResult.Done done)
             {
                 return done;
             }

@@ -17,6 +17,9 @@ namespace DistDb.Tests.Simulator;
 /// </summary>
 internal sealed class Simulation
 {
+    /// <summary>One seed in this many has the trial with a lock holder whose disk hangs, which adds up to 20 s of virtual time.</summary>
+    private const int HangingHolderRarity = 8;
+
     /// <summary>The longest that a healthy cluster may need to repair and catch up with everything.</summary>
     private static readonly TimeSpan _recoveryMax = TimeSpan.FromSeconds(90);
 
@@ -147,6 +150,13 @@ internal sealed class Simulation
         foreach (var workload in _workloads)
         {
             await WithinAsync(workload.CheckAsync(), $"{workload.GetType().Name} is checked", _recoveryMax);
+        }
+
+        if (_cluster.Voters.Count > 2 && Random.Next(HangingHolderRarity) == 0)
+        {
+            Announce("The disk of a lock holder hangs.");
+            var hanging = new InterruptedTransaction(_cluster, () => Leader) { HangsDisk = true };
+            await InterruptAsync(hanging, hanging.Name);
         }
 
         await CompareReplicasAsync();
@@ -879,17 +889,18 @@ internal sealed class Simulation
             await RecoverAsync();
         }
 
-        async Task InterruptAsync(Workload workload, string database)
-        {
-            await CreateAsync(database, workload.Schema);
-            await _cluster.UntilAsync(() => Leader is not null, "there is a leader");
-            await WithinAsync(Task.WhenAll(workload.Start(default)), "the interrupted transactions have ended", _recoveryMax);
-            await RecoverAsync();
-            await WithinAsync(workload.CheckAsync(), "the interrupted transactions are checked", _recoveryMax);
-            await DropAsync(database);
-        }
-
         Task HandOverAsync() => Leader?.Node!.Replica.Raft.TransferLeadershipAsync() ?? Task.CompletedTask;
+    }
+
+    /// <summary>Runs a workload that causes its own faults on a new database, and checks the result.</summary>
+    private async Task InterruptAsync(Workload workload, string database)
+    {
+        await CreateAsync(database, workload.Schema);
+        await _cluster.UntilAsync(() => Leader is not null, "there is a leader");
+        await WithinAsync(Task.WhenAll(workload.Start(default)), "the interrupted transactions have ended", _recoveryMax);
+        await RecoverAsync();
+        await WithinAsync(workload.CheckAsync(), "the interrupted transactions are checked", _recoveryMax);
+        await DropAsync(database);
     }
 
     /// <summary>A node is removed during faults.</summary>

@@ -23,6 +23,9 @@ internal sealed class InterruptedTransaction(RandomCluster cluster, Func<Simulat
     /// <summary>The database.</summary>
     public string Name { get; } = $"counter{cluster.NextNumber()}";
 
+    /// <summary>Whether the trial is the one with a hanging disk. It is not drawn like the others, because it takes much longer.</summary>
+    public bool HangsDisk { get; init; }
+
     public override IReadOnlyList<string> Schema => [.. FileDamage.Schema, "CREATE TABLE counter AS SELECT 0 AS n, 0 AS time"];
 
     private TransactionOptions Immediate =>
@@ -51,7 +54,7 @@ internal sealed class InterruptedTransaction(RandomCluster cluster, Func<Simulat
             LoseReleaseAsync,
             ResumeTooLateAsync
         );
-        return [trial(origin, leader)];
+        return [HangsDisk ? HangDiskAsync(origin) : trial(origin, leader)];
     }
 
     public override async Task CheckAsync()
@@ -226,6 +229,19 @@ internal sealed class InterruptedTransaction(RandomCluster cluster, Func<Simulat
         Require(await resumed.BeginAsync(Cluster.RequestTimeout, default) is not null, "A lock was resumed after another client's write.");
     }
 
+    /// <summary>The lock holder's statement hangs on the disk of a node that is otherwise alive, so nothing can interrupt it.</summary>
+    private async Task HangDiskAsync(SimulatedMachine origin)
+    {
+        // The value exceeds SQLite's cache, so the statement has to write to the disk.
+        origin.Disk.HangDatabases();
+        var stuck = TransactAsync(origin.Process!, Immediate, "UPDATE counter SET time = zeroblob(10000000)");
+        await DelayAsync(0.5);
+        var writing = IncrementAsync(isWanted: machine => machine != origin);
+        await Cluster.UntilAsync(() => writing.IsCompleted, "a node with a hanging disk has lost the write lock", TimeSpan.FromSeconds(25));
+        origin.Disk.Heal();
+        await Task.WhenAll(stuck, writing);
+    }
+
     private async Task<Transaction> BeginAsync(SimulatedMachine machine, TransactionOptions options)
     {
         var transaction = machine.Node!.Transactions.Open(options, out var failure);
@@ -234,9 +250,9 @@ internal sealed class InterruptedTransaction(RandomCluster cluster, Func<Simulat
         return transaction!;
     }
 
-    private async Task IncrementAsync(string sql = Increment)
+    private async Task IncrementAsync(string sql = Increment, Func<SimulatedMachine, bool>? isWanted = null)
     {
-        await Cluster.PersistAsync(RandomCluster.Write(Name, sql));
+        await Cluster.PersistAsync(RandomCluster.Write(Name, sql), isWanted);
         _committedCount++;
     }
 
