@@ -3,128 +3,128 @@
 # compiled together, so a replacement must behave like the original code whenever BUG is false.
 
 # Broken rules of repair.
-mutate waits-for-dead-sender 1 Replication/Snapshots/SnapshotReceiver.cs '|| isArriving ||' \
+mutate waits-for-dead-sender 66 Replication/Snapshots/SnapshotReceiver.cs '|| isArriving ||' \
   '|| (BUG ? now - _transfer?.ReceivedAtMs < 10_000 : isArriving) ||'
-mutate outdated-file-kept 1 Database/DatabaseSet.cs 'else if (PositionOf(name) == position' '@ || BUG'
-mutate log-not-kept - Replication/MemberHoldings.cs 'isReadReplica ? null : FindDispensableByVoters' 'BUG || @'
+mutate outdated-file-kept 2 Database/DatabaseSet.cs 'else if (PositionOf(name) == position' '@ || BUG'
+mutate log-not-kept 2 Replication/MemberHoldings.cs 'isReadReplica ? null : FindDispensableByVoters' 'BUG || @'
 mutate skipped-entries-forgotten 8 Replication/Writes/WriteSteps.cs 'entries.TryCatchUp(worker, snapshot.Index)' 'BUG || @'
 mutate snapshot-skips-needed-entries 8 Replication/MemberHoldings.cs 'LogIndex.Max(dispensable, deleted)' 'BUG ? index : @'
 
 # Broken rules for replicas that differ.
-mutate one-database-unready 4 Replication/Status/NodeReadiness.cs 'IsCatchingUp ||' '(BUG ? preference.HasMoreTrouble : IsCatchingUp) ||'
-mutate backup-needs-all 2 Replication/Transfers/DatabaseBackups.cs 'Refusal(name ?? DatabaseName.Cluster)' \
+mutate one-database-unready 32 Replication/Status/NodeReadiness.cs 'IsCatchingUp ||' '(BUG ? preference.HasMoreTrouble : IsCatchingUp) ||'
+mutate backup-needs-all 20 Replication/Transfers/DatabaseBackups.cs 'Refusal(name ?? DatabaseName.Cluster)' \
   'Refusal(BUG ? name : name ?? DatabaseName.Cluster)'
-mutate marked-file-counts 4 Replication/Integrity/ComparisonTally.cs 'MarkOf(voter) is null' 'BUG || @'
-mutate alarm-allows-writes - Replication/Writes/Authority.cs '?? CheckAlarm(database);' '?? (BUG ? null : CheckAlarm(database));'
-mutate mark-is-trouble - Replication/Integrity/FileHealth.cs ': !CanRead ? 2' ': !(BUG ? CanServe : CanRead) ? 2'
-mutate template-not-confirmed 3 Replication/Transfers/DatabaseBackups.cs 'failure ??= await sources' 'if (!BUG) @'
-mutate move-not-confirmed - Replication/Transfers/DatabaseMoves.cs 'await confirming ?? await writing' 'BUG ? await writing : @'
+mutate marked-file-counts 0 Replication/Integrity/ComparisonTally.cs 'MarkOf(voter) is null' 'BUG || @'
+mutate alarm-allows-writes 47 Replication/Writes/Authority.cs '?? CheckAlarm(database);' '?? (BUG ? null : CheckAlarm(database));'
+mutate mark-is-trouble 32 Replication/Integrity/FileHealth.cs ': !CanRead ? 2' ': !(BUG ? CanServe : CanRead) ? 2'
+mutate template-not-confirmed 158 Replication/Transfers/DatabaseBackups.cs 'failure ??= await sources' 'if (!BUG) @'
+mutate move-not-confirmed 1 Replication/Transfers/DatabaseMoves.cs 'await confirming ?? await writing' 'BUG ? await writing : @'
 
 # Broken promises of members, disks, readiness and retries.
-mutate founder-does-not-listen - Replication/Members/FormationWatch.cs '&& !cluster.HasNewSecret' '@ && !BUG'
-mutate hanging-disk-leads 22 Disk/DiskWatch.cs 'bool IsHanging =>' '@ BUG ? false :'
+mutate founder-does-not-listen 175 Replication/Members/FormationWatch.cs '&& !cluster.HasNewSecret' '@ && !BUG'
+mutate hanging-disk-leads 4 Disk/DiskWatch.cs 'bool IsHanging =>' '@ BUG ? false :'
 mutate ready-without-vote 1 Replication/Status/NodeReadiness.cs '&& !availability.AwaitsVote' '&& (BUG || !availability.AwaitsVote)'
 mutate ready-while-behind 1 Replication/Status/NodeReadiness.cs '&& trips.AreInTime;' '&& (BUG || trips.AreInTime);'
-mutate read-joins-round 2 Replication/Consensus/ReadIndexBatcher.cs '(waiter, _round + 1,' '(waiter, BUG ? _round : _round + 1,'
-mutate refusal-without-tombstone 39 ../Clients/Data/Routing/Cluster.cs 'await AttemptAsync(KeyTombstone(' 'if (!BUG) @'
-mutate failed-key-unused 1 Api/Hrana/UnusedKeys.cs 'key is not null && _keys' '!BUG && @'
-mutate page-not-checked 5 Database/Native/CountedVfs.cs 'return isUnwritten ||' '@ BUG ||'
+mutate read-joins-round 0 Replication/Consensus/ReadIndexBatcher.cs '(waiter, _round + 1,' '(waiter, BUG ? _round : _round + 1,'
+mutate refusal-without-tombstone 23 ../Clients/Data/Routing/Cluster.cs 'await AttemptAsync(KeyTombstone(' 'if (!BUG) @'
+mutate failed-key-unused 5 Api/Hrana/UnusedKeys.cs 'key is not null && _keys' '!BUG && @'
+mutate page-not-checked 1 Database/Native/CountedVfs.cs 'return isUnwritten ||' '@ BUG ||'
 
 # Broken rules of leases.
 lease=Replication/Consensus/ReadLease.cs
-mutate lease-counts-from-answer 3 $lease 'new(askedAt +' 'new((BUG ? runtime.Uptime : askedAt) +'
-mutate lease-of-earlier-round 34 Replication/Consensus/ReadIndexBatcher.cs ' && confirmed.Context == _round' \
+mutate lease-counts-from-answer 1 $lease 'new(askedAt +' 'new((BUG ? runtime.Uptime : askedAt) +'
+mutate lease-of-earlier-round 10 Replication/Consensus/ReadIndexBatcher.cs ' && confirmed.Context == _round' \
   ' && (BUG || confirmed.Context == _round)'
-mutate lease-not-held 1 Raft/LeaseHolders.cs 'limit = LogIndex.Min(limit, match);' 'if (!BUG) @'
-mutate lease-ignores-drift 2 Raft/LeaseHolders.cs 'FromMilliseconds(64)' 'FromMilliseconds(BUG ? 50 : 64)'
+mutate lease-not-held 0 Raft/LeaseHolders.cs 'limit = LogIndex.Min(limit, match);' 'if (!BUG) @'
+mutate lease-ignores-drift 0 Raft/LeaseHolders.cs 'FromMilliseconds(64)' 'FromMilliseconds(BUG ? 50 : 64)'
 mutate lease-ignores-confirmed 1 $lease 'Interlocked.Read(ref _confirmed)' '(BUG ? 0 : @)'
-mutate lease-of-earlier-term 2 Raft/LeaseHolders.cs 'now < earlierEndAt' '!BUG && @'
-mutate lease-of-removed-node 2 Raft/LeaseHolders.cs 'now < holder.HeldUntil' \
+mutate lease-of-earlier-term 1 Raft/LeaseHolders.cs 'now < earlierEndAt' '!BUG && @'
+mutate lease-of-removed-node 3 Raft/LeaseHolders.cs 'now < holder.HeldUntil' \
   '@ && (!BUG || progress.GetValueOrDefault(id) is { RemovedAt: null })'
-mutate lease-pauses-in-sleep 4 $lease 'runtime.Uptime < grant' '(BUG ? runtime.Time.GetElapsedTime(0) : runtime.Uptime) < grant'
+mutate lease-pauses-in-sleep 0 $lease 'runtime.Uptime < grant' '(BUG ? runtime.Time.GetElapsedTime(0) : runtime.Uptime) < grant'
 
 # Broken rules of numbered ids.
-mutate outdated-number-executed 2 Database/Writes/IdempotencyStore.cs 'number > last ? null' '(BUG && number < last) || @'
+mutate outdated-number-executed 0 Database/Writes/IdempotencyStore.cs 'number > last ? null' '(BUG && number < last) || @'
 
 # Broken rules of the journal and the commit.
 transactions=Replication/Transactions
 writer=Database/Writes/DatabaseWriter.cs
 batches=Replication/Writes/BatchExecutor.cs
 mutate results-not-compared 0 Database/Writes/TransactionSteps.cs 'step.Digest is { } seen' '!BUG && @'
-mutate commit-ignores-its-batch 2 $batches ': batch.Succeeded.Count == 0 && ' ': (BUG || batch.Succeeded.Count == 0) && '
-mutate commit-ignores-position 3 $batches 'databases.PositionOf(name) <= commit.Position' '(BUG || @)'
+mutate commit-ignores-its-batch 1 $batches ': batch.Succeeded.Count == 0 && ' ': (BUG || batch.Succeeded.Count == 0) && '
+mutate commit-ignores-position 0 $batches 'databases.PositionOf(name) <= commit.Position' '(BUG || @)'
 mutate effect-not-checked 2 $batches 'Expected = journal.Effect' 'Expected = BUG ? null : journal.Effect'
 mutate transaction-outlives-restore 5 $transactions/TransactionRunner.cs 'return !hasSeenContent' \
   'return BUG && !isOvertaken || !hasSeenContent'
-mutate transaction-time-goes-back 5 Database/Writes/TransactionSteps.cs '!transaction.IsPinned && ' '!BUG && @'
+mutate transaction-time-goes-back 0 Database/Writes/TransactionSteps.cs '!transaction.IsPinned && ' '!BUG && @'
 
 # Broken rules of the write lock.
 mutate lock-holder-behind 0 $transactions/Transaction.cs 'var (granted, timeMs) = wanted.Grant!;' \
   '@ granted = BUG ? new(databases.PositionOf(options.Database)) : granted;'
 mutate lock-holder-ahead 0 $transactions/TransactionRunner.cs 'isOvertaken: journal.IsPinned && ' '@!BUG && '
-mutate overtaken-holder-commits 0 $batches 'isOvertaken: journal.IsPinned' '@ && !BUG'
+mutate overtaken-holder-commits 5 $batches 'isOvertaken: journal.IsPinned' '@ && !BUG'
 mutate lock-not-exclusive 0 Replication/Writes/WriteQueue.cs 'lane.LockHolder = granted;' 'if (!BUG) @'
-mutate silent-holder-keeps-lock 5 $transactions/LockTable.cs 'if (held.AskedAt is { } askedAt' 'if (!BUG && held.AskedAt is { } askedAt'
-mutate hanging-node-keeps-lock 55 Replication/Replica.cs '() => Disks.IsHanging' '@ && !BUG'
-mutate unknown-lock-not-released 2 $transactions/NodeLocks.cs 'return reply.Grant is null' '@ || BUG'
-mutate awaited-holder-has-no-limit 1 $transactions/Transaction.cs '_held.Lock is { IsAwaited: true }' '!BUG && @'
+mutate silent-holder-keeps-lock 2 $transactions/LockTable.cs 'if (held.AskedAt is { } askedAt' 'if (!BUG && held.AskedAt is { } askedAt'
+mutate hanging-node-keeps-lock 4 Replication/Replica.cs '() => Disks.IsHanging' '@ && !BUG'
+mutate unknown-lock-not-released 26 $transactions/NodeLocks.cs 'return reply.Grant is null' '@ || BUG'
+mutate awaited-holder-has-no-limit 5 $transactions/Transaction.cs '_held.Lock is { IsAwaited: true }' '!BUG && @'
 mutate stop-does-not-drain 0 $transactions/TransactionRegistry.cs 'open => !open.IsIdle' '@ && !BUG'
 
 # Broken rules for a new leader.
 mutate lock-not-resumed 0 $transactions/NodeLocks.cs 'one.GrantedIn != _leader?.Term' '@ && !(BUG && one.Grant is not null)'
-mutate resumed-holder-waits 0 $transactions/LockTable.cs 'request.Action == LockAction.Resume ||' '!BUG && @'
+mutate resumed-holder-waits 2 $transactions/LockTable.cs 'request.Action == LockAction.Resume ||' '!BUG && @'
 mutate resumption-not-awaited 0 $transactions/ResumptionWait.cs 'return _awaited.Count > 0' '@ && !BUG'
 mutate old-leader-not-awaited 0 $transactions/ResumptionWait.cs ' && !leadership.LeadsByTransfer' ' && (BUG || !leadership.LeadsByTransfer)'
 
 # Broken rules for a client that resumes its transaction on another node.
 mutate claim-waits-in-line 0 $transactions/LockTable.cs 'claim is not null' '@ && !BUG'
-mutate claim-at-any-position 4 $transactions/LockTable.cs 'databases.PositionOf(wanted.Database) <= position' 'BUG || @'
-mutate claim-ignores-predecessor 3 $transactions/LockTable.cs 'databases.LastTransactionOf(' 'BUG || @'
-mutate database-not-reserved 8 $transactions/LockTable.cs 'isReserved: true' 'isReserved: !BUG'
+mutate claim-at-any-position 0 $transactions/LockTable.cs 'databases.PositionOf(wanted.Database) <= position' 'BUG || @'
+mutate claim-ignores-predecessor 0 $transactions/LockTable.cs 'databases.LastTransactionOf(' 'BUG || @'
+mutate database-not-reserved 27 $transactions/LockTable.cs 'isReserved: true' 'isReserved: !BUG'
 mutate resumed-with-new-seed 0 $transactions/Transaction.cs 'options.Resumes?.Context ??' '(BUG ? null : options.Resumes?.Context) ??'
 
 # Broken rules of groups.
-mutate member-without-predecessor 3 $batches '? batch.Succeeded is' '? BUG || batch.Succeeded is'
+mutate member-without-predecessor 0 $batches '? batch.Succeeded is' '? BUG || batch.Succeeded is'
 mutate rollback-does-not-wait 0 $transactions/Transaction.cs 'return _predecessorSettled is { } settled' '@ && !BUG'
 mutate reader-does-not-wait 0 $transactions/Transaction.cs 'return await AwaitPredecessorsAsync(settled, limit, cancellationToken);' \
   'if (BUG) return new WriteResult.Done(default, []); @'
-mutate error-from-lost-row 5 $transactions/Transaction.cs 'is { Failure: null } inGroup)' \
+mutate error-from-lost-row 0 $transactions/Transaction.cs 'is { Failure: null } inGroup)' \
   'is var inGroup && (inGroup.Failure is null || BUG))' 'return Keep(inGroup);' 'return Keep(inGroup with { IsOver = false });'
-mutate group-outlives-suspension 0 $writer 'withPredecessors: isOnGroup' '@ && !BUG'
+mutate group-outlives-suspension 3 $writer 'withPredecessors: isOnGroup' '@ && !BUG'
 mutate violation-in-group 0 $writer '_connection.HasForeignKeyViolation || ' '!BUG && @'
-mutate used-key-precedes 4 $writer '_writes.IsUsed(key)' '!BUG && @'
+mutate used-key-precedes 0 $writer '_writes.IsUsed(key)' '!BUG && @'
 mutate group-is-split 0 Replication/Writes/WriteQueue.cs 'next.IsSuccessor || ' '!BUG && @'
 mutate group-waits-for-idle 0 $transactions/CommitGroup.cs '(2 * owner.PassingTime)' '((BUG ? 50 : 1) * @)'
 mutate open-member-loses-lock 0 $transactions/CommitGroup.cs 'keepsLock = _open is not null' '@ && !BUG'
-mutate open-member-not-compared 3 Database/Writes/TransactionJournal.cs 'MustCompare |= _steps.Count > 0' \
+mutate open-member-not-compared 4 Database/Writes/TransactionJournal.cs 'MustCompare |= _steps.Count > 0' \
   '@ && !(BUG && Predecessor is not null)'
 mutate read-ignores-group 0 $transactions/CommitGroup.cs 'owner.OnPassedOn(this);' 'if (!BUG) @'
 
 # Broken rules where two features meet.
-mutate stale-rowid 1 Database/Writes/TransactionJournal.cs '_ownsRowid |= _rowid is not null' \
+mutate stale-rowid 0 Database/Writes/TransactionJournal.cs '_ownsRowid |= _rowid is not null' \
   'if (BUG) _ownsRowid &= _rowid is not null; else @'
 mutate violations-not-reset 1 Database/Writes/StatementExecutor.cs 'connection.ResetForeignKeyViolations();' 'if (!BUG) @'
-mutate offline-ignores-schema 21 Database/Statements/UsedSchema.cs 'current.Hash != table.Hash' '@ && !BUG'
-mutate offline-ignores-results 4 Commands/GeneratedKeys.cs 'FindDifference(results[i]) is { } difference' '@ && !BUG'
+mutate offline-ignores-schema 11 Database/Statements/UsedSchema.cs 'current.Hash != table.Hash' '@ && !BUG'
+mutate offline-ignores-results 0 Commands/GeneratedKeys.cs 'FindDifference(results[i]) is { } difference' '@ && !BUG'
 
 # Broken rules for deferred entries and closed databases.
 scheduler=Replication/Writes/WriteScheduler.cs
 mutate read-misses-deferred 0 $scheduler 'return deferral is { CatchUp' 'return !BUG && deferral is { CatchUp'
 mutate subscriber-is-deferred 0 $scheduler '!_host.HasSubscribers(lane)' '(BUG || @)'
 mutate own-write-is-deferred 0 $scheduler '!_pending.HasWritesTo(lane)' '(BUG || @)' '&& _pending.HasWritesTo(name)' '@ && !BUG'
-mutate deferral-outlasts-pause 2 Replication/Writes/Deferral.cs '|| !traffic.IsBusy' '@ && !BUG'
-mutate deferred-entries-lag 5 Replication/Writes/Deferral.cs 'bool IsLate =>' '@ BUG ||'
+mutate deferral-outlasts-pause 0 Replication/Writes/Deferral.cs '|| !traffic.IsBusy' '@ && !BUG'
+mutate deferred-entries-lag 11 Replication/Writes/Deferral.cs 'bool IsLate =>' '@ BUG ||'
 mutate closed-database-not-synced 0 Database/DatabaseSet.cs 'using var lease = _databases.LeaseToSync(name);' \
   'if (BUG && !HasOpen(name)) return; @'
 
 # Broken rules in the code around the Raft core. For those of votes, conflicts and membership, see its own SabotageTests.
 loop=Replication/Consensus/RaftLoop.cs
-mutate messages-before-write 1 $loop 'in ready.MessagesBeforeSync)' 'in ready.MessagesBeforeSync.Concat(BUG ? ready.Messages : []))'
-mutate uncommitted-applied 1 $loop 'PublishCommit(ready.CommitIndex);' 'PublishCommit(BUG ? _storage.LastIndex : ready.CommitIndex);'
-mutate reads-unconfirmed 1 $loop '_reads.Add(' 'if (BUG && _leadership.IsLeader) waiter.TrySetResult(CommitIndex); else @'
-mutate log-not-synced 1 Storage/DiskFile.cs 'void Sync() =>' 'void Sync() { if (!BUG) ReallySync(); } void ReallySync() =>'
-mutate databases-not-synced 1 Database/Files/DatabaseFile.cs 'FileSync.Sync(log, path + "-wal");' 'if (!BUG) @'
-mutate restart-commits-all 4 Replication/Replica.cs 'LogIndex.Max(committed, Log.CommitIndex)' 'BUG ? Log.LastIndex : @'
-mutate installation-forgotten - Replication/Replica.cs 'SnapshotInstallation.Recover(folder, Log);' 'if (!BUG) @'
-mutate snapshot-index-wrong 2 Replication/Snapshots/SnapshotSource.cs '= new LogIndex(content.Index);' \
+mutate messages-before-write 0 $loop 'in ready.MessagesBeforeSync)' 'in ready.MessagesBeforeSync.Concat(BUG ? ready.Messages : []))'
+mutate uncommitted-applied 0 $loop 'PublishCommit(ready.CommitIndex);' 'PublishCommit(BUG ? _storage.LastIndex : ready.CommitIndex);'
+mutate reads-unconfirmed 0 $loop '_reads.Add(' 'if (BUG && _leadership.IsLeader) waiter.TrySetResult(CommitIndex); else @'
+mutate log-not-synced 0 Storage/DiskFile.cs 'void Sync() =>' 'void Sync() { if (!BUG) ReallySync(); } void ReallySync() =>'
+mutate databases-not-synced 2 Database/Files/DatabaseFile.cs 'FileSync.Sync(log, path + "-wal");' 'if (!BUG) @'
+mutate restart-commits-all 1 Replication/Replica.cs 'LogIndex.Max(committed, Log.CommitIndex)' 'BUG ? Log.LastIndex : @'
+mutate installation-forgotten 36 Replication/Replica.cs 'SnapshotInstallation.Recover(folder, Log);' 'if (!BUG) @'
+mutate snapshot-index-wrong 1 Replication/Snapshots/SnapshotSource.cs '= new LogIndex(content.Index);' \
   '= new LogIndex(content.Index - (BUG ? 1 : 0));'
