@@ -65,6 +65,9 @@ internal sealed partial class BackupSchedule(
     private volatile FailureStatus? _gaps;
     private volatile IReadOnlyList<DamagedObject> _damaged = [];
 
+    // Counted until any node has made a backup. Otherwise nodes that take turns with the target's lock could postpone it forever.
+    private int _postponedCount;
+
     // The objects that a restore could not read. The next backup reads them back.
     private readonly ConcurrentDictionary<string, byte> _suspects = [];
 
@@ -352,6 +355,7 @@ internal sealed partial class BackupSchedule(
         }
 
         _list = (lists.LastOrDefault(), content);
+        _postponedCount = 0;
         _gaps = content?.DescribeGaps() is { } gaps ? new(lists[^1].MadeAt, gaps, IsResolved: false) : null;
         _damaged = content?.Damaged ?? [];
     }
@@ -378,20 +382,17 @@ internal sealed partial class BackupSchedule(
 
     private async Task<bool> TryBackUpAsync(CancellationToken cancellationToken)
     {
-        foreach (var pause in _postponements)
+        try
         {
-            try
-            {
-                return await TryBackUpOnceAsync(mayPostpone: true, cancellationToken);
-            }
-            catch (BackupPostponedException e)
-            {
-                LogPostponed(pause, e.Database, e.Message);
-                await WaitForRetryAsync(pause, cancellationToken);
-            }
+            return await TryBackUpOnceAsync(mayPostpone: _postponedCount < _postponements.Length, cancellationToken);
         }
-
-        return await TryBackUpOnceAsync(mayPostpone: false, cancellationToken);
+        catch (BackupPostponedException e)
+        {
+            var pause = _postponements[_postponedCount++];
+            LogPostponed(pause, e.Database, e.Message);
+            await WaitForRetryAsync(pause, cancellationToken);
+            return true;
+        }
     }
 
     private async Task<bool> TryBackUpOnceAsync(bool mayPostpone, CancellationToken cancellationToken)

@@ -457,7 +457,15 @@ public sealed class BackupScheduleTests : IAsyncDisposable
         {
             await UntilWaitingAsync(noteCount);
             Names.Should().BeEmpty();
-            _time.Advance(TimeSpan.FromSeconds(30));
+
+            // Another node has the lock when this one tries again, which must not make this one count from the beginning.
+            await using (await new BackupFolder(Folder).TryEnterAsync(default))
+            {
+                _time.Advance(TimeSpan.FromSeconds(30));
+                await Wait.UntilAsync("it waits for the lock", () => schedule.NextAt > _time.GetUtcNow() && _time.WaitingCount > 0);
+            }
+
+            _time.Advance(5 * _minute);
         }
 
         await UntilWaitingAsync(5);
