@@ -74,9 +74,14 @@ internal sealed class CsvDifferences(DistDbDataReader reader)
                 return null;
             }
 
-            // A result does not say whether its table is STRICT, but ANY is hardly used in others.
-            var isExact = "ANY".Equals(type, StringComparison.OrdinalIgnoreCase);
-            _imported.Target = new(type ?? "", IsNotNull: false, isExact, IsGenerated: false);
+            // ANY keeps each value's type only in a STRICT table. A result does not say whether its table is one, so both cases count.
+            var mayBeExact = "ANY".Equals(type, StringComparison.OrdinalIgnoreCase);
+            return (mayBeExact ? Describe(type!, isExact: true) : null) ?? Describe(type ?? "", isExact: false);
+        }
+
+        private string? Describe(string type, bool isExact)
+        {
+            _imported.Target = new(type, IsNotNull: false, isExact, IsGenerated: false);
             var (isReadAsBlob, isInferred) = (_imported.IsBase64, _imported.Target.IsUntyped);
             var isReadAsText = isInferred && _imported.InferredType == "TEXT";
             var problem =

@@ -63,6 +63,19 @@ public sealed class RoundTripTests(SharedNode shared) : IClassFixture<SharedNode
         await ShouldSurviveAsync(original, withCsv: true);
     }
 
+    /// <summary>Outside of a STRICT table, ANY is a numeric type, for which an import does not guess whether a word is base64.</summary>
+    [Fact]
+    public async Task Words_in_a_column_of_the_type_ANY_survive_CSV()
+    {
+        var original = PathOf("original.db");
+        await SqliteProgram.RunAsync(
+            original,
+            "CREATE TABLE t(a ANY); INSERT INTO t VALUES ('test'); CREATE TABLE s(a ANY) STRICT; INSERT INTO s VALUES ('test')"
+        );
+
+        await ShouldSurviveAsync(original, withCsv: true);
+    }
+
     [Theory]
     [MemberData(nameof(ValueSeeds))]
     public async Task All_values_survive_a_round_trip(int seed)
