@@ -33,6 +33,9 @@ suite alone overload
 # It calls dpkg, which fails if another suite is installing its packages.
 suite alone packages
 
+# Its load is light, and it checks no time limits. So it runs during "large", instead of making a later lane 20 minutes longer.
+suite steady endurance "endurance 20"
+
 # The next two lanes run at the same time. Suites that build into the same folder, or share npm packages, must be in the same lane.
 suite first efcore "efcore --quick"
 suite first applications
@@ -50,7 +53,6 @@ suite second openapi
 suite second s3
 suite second console
 suite second todo
-suite second endurance "endurance 20"
 suite second docker
 suite second kubernetes
 
@@ -177,8 +179,8 @@ if is_any_due; then
   packaging/fast-gc.sh dotnet build tests/Full --nologo -v quiet -clp:NoSummary {lock}>&-
   start_lanes idle-first idle-second
   packaging/native.sh --find >/dev/null || packaging/native.sh >/dev/null {lock}>&- || { stop_jobs; exit 1; }
-  start_lanes alone
-  wait_for_lanes alone
+  start_lanes alone steady
+  wait_for_lanes alone steady
   start_lanes first second
   wait_for_lanes first second idle-first idle-second
 fi
