@@ -83,7 +83,14 @@ public sealed partial class OriginalDesignTests(QuickStartCluster cluster, Opera
         await operated.WriteAsync(node: 2, "INSERT INTO guests VALUES ('eve')");
         (await operated.ReadAsync(node: 1, Names)).Should().Be("""[["ann"],["bob"],["eve"]]""");
         await operated.ShouldRefuseAsync(node: 1, """{"command":"exec","query":"DROP TABLE guests"}""", 403, "not_master");
-        (await operated[1].ExecAsync("DROP TABLE guests")).Text.Should().Contain("cannot reach the master").And.Contain("distdb promote");
+
+        // If the master was not the leader, the writes above succeed before node 1 has noticed that its connection is closed.
+        await Wait.ForAsync(async () =>
+            (await operated[1].ExecAsync("DROP TABLE guests"))
+                .Text.Should()
+                .Contain("cannot reach the master")
+                .And.Contain("distdb promote")
+        );
 
         await operated.StartStoppedNodesAsync();
         await operated.ShouldHaveEverywhereAsync(Names, """[["ann"],["bob"],["eve"]]""");
