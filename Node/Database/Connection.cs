@@ -546,10 +546,13 @@ internal sealed unsafe class Connection : IDisposable
     /// <exception cref="StorageFailedException">It failed.</exception>
     public void OnTransactionBegun()
     {
-        if (Meter.BeginTransaction() is { } bytes && CountedVfs.TruncateWal(Sqlite, _handle, bytes) is var code and not Sqlite3.Ok)
+        if (Meter.WalBytesBeforeRollback is { } bytes && CountedVfs.TruncateWal(Sqlite, _handle, bytes) is var code and not Sqlite3.Ok)
         {
             throw StorageFailed(code, "the write-ahead log could not be truncated");
         }
+
+        // Only now is the room free. A copy that looked in between would find neither the room nor its holder.
+        Meter.BeginTransaction();
     }
 
     /// <summary>Sets whether freed pages are overwritten. If not, deleted rows stay in the file until it is compacted.</summary>

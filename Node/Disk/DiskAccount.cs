@@ -21,6 +21,9 @@ internal sealed class DiskAccount : IDisposable
 
     private static readonly TimeSpan _waitInterval = TimeSpan.FromMilliseconds(100);
 
+    /// <summary>Longer than a statement takes by default, and as long as a transaction may keep others waiting.</summary>
+    private static readonly TimeSpan _copyWaitMax = TimeSpan.FromSeconds(30);
+
     /// <summary>Longer than the pauses between two attempts of stalled work, so that the state does not flicker.</summary>
     private static readonly TimeSpan _stallDuration = TimeSpan.FromSeconds(2);
 
@@ -38,6 +41,7 @@ internal sealed class DiskAccount : IDisposable
     private long _spentBytes;
     private long _growthBytes;
     private long _sortingBytes;
+    private long _statementFileBytes;
     private long? _stalledAt;
     private Ballast? _ballast;
     private CancellationToken _stopping = new(canceled: true);
@@ -84,7 +88,7 @@ internal sealed class DiskAccount : IDisposable
     /// <summary>The size of the disk; <see cref="DiskRoom.UnknownBytes"/> if it is unknown.</summary>
     public long CapacityBytes => Interlocked.Read(ref _capacityBytes);
 
-    /// <summary>The bytes that open write transactions have taken.</summary>
+    /// <summary>The bytes that open write transactions have taken, except those in copies.</summary>
     public long UncommittedBytes => Interlocked.Read(ref _uncommittedBytes);
 
     /// <summary>The bytes that open write transactions have written, also in space that files already had.</summary>
@@ -170,11 +174,15 @@ internal sealed class DiskAccount : IDisposable
         }
     }
 
-    /// <summary>Checks that a copy fits, before it begins. Its bytes are taken later, while it is written.</summary>
+    /// <summary>
+    /// Checks that a copy fits, before it begins. Its bytes are taken later, while it is written. So a temporary copy can count on the room
+    /// for which it would wait then (<see cref="TryWaitForStatements"/>).
+    /// </summary>
     /// <exception cref="DiskFullException">It does not fit.</exception>
     public void Require(long bytes, DiskUse use = DiskUse.Temporary)
     {
-        if (Measure() is var room && bytes > room.BytesFor(use, bytes))
+        var room = Measure();
+        if (bytes > room.BytesFor(use, bytes) && !(use == DiskUse.Temporary && FitsAfterStatements(bytes)))
         {
             throw room.Refuse(use, bytes);
         }
@@ -219,6 +227,9 @@ internal sealed class DiskAccount : IDisposable
     /// <summary>Changes <see cref="SortingBytes"/>, by a negative number if a file has shrunk.</summary>
     public void CountSorting(long bytes) => Interlocked.Add(ref _sortingBytes, bytes);
 
+    /// <summary>Counts a size change of a statement's or transaction's temporary file, unless that works for a copy.</summary>
+    public void CountStatementFile(long bytes) => Interlocked.Add(ref _statementFileBytes, bytes);
+
     /// <summary>Takes over the ballast of an earlier process, or creates one. The directory must be locked.</summary>
     public void KeepBallast() => _ballast = new(Path.Combine(Folder, Ballast.Name), Room.ReserveBytes / 4);
 
@@ -248,6 +259,24 @@ internal sealed class DiskAccount : IDisposable
         return AllowsWaits;
     }
 
+    /// <summary>
+    /// Blocks the thread of a copy for a moment, if it lacks only room that running statements and transactions hold. Otherwise, one large
+    /// write of a tenant could make any backup or restore fail.
+    /// </summary>
+    /// <param name="bytes">The bytes that did not fit.</param>
+    /// <param name="since">The timestamp of the first call for these bytes. That call passes null, and gets it set.</param>
+    /// <returns>False if waiting cannot help, it has taken too long, or the node stops.</returns>
+    public bool TryWaitForStatements(long bytes, ref long? since)
+    {
+        if (!FitsAfterStatements(bytes) || Runtime.Time.GetElapsedTime(since ??= Runtime.Time.GetTimestamp()) >= _copyWaitMax)
+        {
+            return false;
+        }
+
+        Runtime.Sleep(_waitInterval, _stopping);
+        return AllowsWaits;
+    }
+
     /// <inheritdoc cref="Ballast.TryShed"/>
     public bool TryShedBallast(bool isEssential) => _ballast?.TryShed(isEssential) == true;
 
@@ -270,5 +299,16 @@ internal sealed class DiskAccount : IDisposable
 
         // SQLite's list of file systems keeps the account until the process ends. It must not keep the rest of the node.
         (Runtime, _stopping) = (NodeRuntime.Machine, new(canceled: true));
+    }
+
+    /// <summary>
+    /// Whether a copy's bytes would fit if the running statements and transactions returned their room. On a stalled disk they never do,
+    /// because committed entries may need the room that the copy has already taken.
+    /// </summary>
+    private bool FitsAfterStatements(long bytes)
+    {
+        // Read before the measurement, so that bytes which are returned in between are counted twice instead of not at all.
+        var heldBytes = Interlocked.Read(ref _statementFileBytes) + UncommittedBytes;
+        return AllowsWaits && Measure() is { IsStalled: false } room && bytes <= room.BytesFor(DiskUse.Temporary) + heldBytes;
     }
 }

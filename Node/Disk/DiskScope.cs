@@ -27,6 +27,15 @@ internal sealed class DiskScope : IDisposable
     /// <summary>Whether a write waits for room instead of failing, until the node stops.</summary>
     public bool Waits { get; init; }
 
+    /// <summary>Whether the thread executes a client's statement.</summary>
+    public bool IsOfClient { get; set; }
+
+    /// <summary>
+    /// Whether the thread works on a copy, and may wait for statements to return their room. A lane never does, even if it makes a copy,
+    /// because it could wait for its own transaction.
+    /// </summary>
+    public bool IsOfCopy => Use == DiskUse.Temporary && !IsOfClient && _outer?.IsOfCopy != false;
+
     /// <summary>
     /// Returns a second room into which all <see cref="SpentBytes"/> must fit, such as that of a follower; or null. It is called for each
     /// page, because other lanes spend at the same time.
@@ -71,9 +80,11 @@ internal sealed class DiskScope : IDisposable
     public bool TrySpend(DiskAccount disk, long bytes, long newBytes)
     {
         SpentBytes += bytes;
+        long? refusedAt = null;
         while (newBytes > 0 && !disk.TryTake(newBytes, Use, SpentBytes))
         {
-            if (!(Waits && disk.TryWait()))
+            var hasWaited = Waits ? disk.TryWait() : IsOfCopy && disk.TryWaitForStatements(newBytes, ref refusedAt);
+            if (!hasWaited)
             {
                 return Refuse(disk, newBytes);
             }
@@ -99,11 +110,11 @@ internal sealed class DiskScope : IDisposable
     /// <param name="isOfClient">False for a statement from the log, and for the sorts of backups and restores themselves.</param>
     public bool TrySpendOnSorting(DiskAccount disk, long newBytes, bool isOfClient)
     {
-        var use = Use;
-        Use = use <= DiskUse.Cleanup ? DiskUse.Temporary : use;
+        var outside = (Use, IsOfClient);
+        (Use, IsOfClient) = (Use <= DiskUse.Cleanup ? DiskUse.Temporary : Use, IsOfClient || isOfClient);
         var isShared = isOfClient && newBytes > 0 && Use == DiskUse.Temporary;
         var fits = TrySpend(disk, newBytes, newBytes) && (!isShared || LeavesRoomForCopies(disk));
-        Use = use;
+        (Use, IsOfClient) = outside;
         return fits;
     }
 

@@ -175,6 +175,7 @@ internal static unsafe class CountedVfs
             Vfs = vfs,
             IsWal = (flags & OpenWal) != 0,
             IsForSorting = name == null && (flags & OpenStatementJournal) == 0,
+            IsOfStatement = name == null && (StatementLimits.OfClient is not null || !DiskScope.Current.IsOfCopy),
             MeterHandle = meter is null ? 0 : GCHandle.ToIntPtr(GCHandle.Alloc(meter)),
             Name = name,
             TemporaryName = temporaryName,
@@ -430,15 +431,15 @@ internal static unsafe class CountedVfs
     private static int Close(FileState** file)
     {
         var state = *file;
-        Shorten(state, 0);
-        var (meter, handle) = (state->Meter, state->MeterHandle);
-        var temporaryName = state->TemporaryName;
         var code = state->Original->Close(file);
-        NativeMemory.Free(temporaryName);
-        if (meter is not null)
+
+        // Only now is the room of a temporary file free. A copy that looked in between would find neither the room nor its holder.
+        Shorten(state, 0);
+        NativeMemory.Free(state->TemporaryName);
+        if (state->Meter is { } meter)
         {
             meter.Close();
-            GCHandle.FromIntPtr(handle).Free();
+            GCHandle.FromIntPtr(state->MeterHandle).Free();
         }
 
         return code;
@@ -458,6 +459,11 @@ internal static unsafe class CountedVfs
     private static void SetLength(FileState* state, long bytes)
     {
         state->Meter?.SetLength(state->IsWal, bytes);
+        if (state->IsOfStatement)
+        {
+            state->Vfs->Disk.CountStatementFile(bytes - state->Length);
+        }
+
         if (state->IsForSorting)
         {
             state->Vfs->Disk.CountSorting(bytes - state->Length);
@@ -509,6 +515,9 @@ internal static unsafe class CountedVfs
         public long UnsyncedBytes;
         public bool IsWal;
         public bool IsForSorting;
+
+        /// <summary>Whether it is a temporary file for whose room a copy may wait. A copy must not wait for its own files.</summary>
+        public bool IsOfStatement;
 
         /// <summary>In a database, this state itself; in a write-ahead log, the state of its database; in other files, null.</summary>
         public FileState* Database;

@@ -49,13 +49,15 @@ internal sealed class WalMeter(DiskAccount disk)
     /// <summary>Whether <see cref="DatabaseBytesMax"/> was exceeded. The caller clears it.</summary>
     public bool IsTooLarge { get; set; }
 
-    /// <summary>Notes that a write transaction has begun, so that the previous one has ended.</summary>
-    /// <returns>
-    /// The size to which the log's file can be truncated, if the previous transaction made it grow and was rolled back; or null.
-    /// </returns>
-    public long? BeginTransaction()
+    /// <summary>
+    /// Between two transactions: the size to which the log's file can be truncated, if the previous one made it grow and was rolled back;
+    /// or null.
+    /// </summary>
+    public long? WalBytesBeforeRollback => !_hasCommitted && _begin?.WalBytes < WalBytes ? _begin?.WalBytes : null;
+
+    /// <summary>Notes that a write transaction has begun, so that the previous one has ended, and no longer holds any room.</summary>
+    public void BeginTransaction()
     {
-        var unused = !_hasCommitted && _begin?.WalBytes < WalBytes ? _begin?.WalBytes : null;
         if (_writtenEnd > 0)
         {
             disk.CountTransaction(-_takenBytes, -TransactionBytes, Math.Max(0, CommittedBytes - _begin?.CommittedBytes ?? 0));
@@ -63,8 +65,7 @@ internal sealed class WalMeter(DiskAccount disk)
         }
 
         (_writtenEnd, _takenBytes, TransactionBytes, _hasCommitted) = (0, 0, 0, false);
-        _begin = (unused ?? WalBytes, CommittedBytes);
-        return unused;
+        _begin = (WalBytes, CommittedBytes);
     }
 
     /// <summary>Counts a write to the log. False if it must fail.</summary>
@@ -98,9 +99,10 @@ internal sealed class WalMeter(DiskAccount disk)
 
         if (_begin is not null)
         {
+            var taken = scope.IsOfCopy ? 0 : newBytes + growth;
             TransactionBytes += spent;
-            _takenBytes += newBytes + growth;
-            disk.CountTransaction(newBytes + growth, spent);
+            _takenBytes += taken;
+            disk.CountTransaction(taken, spent);
         }
 
         if (pageCount > 0)

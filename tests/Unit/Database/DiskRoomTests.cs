@@ -3,7 +3,7 @@ using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Disk;
-using DistDb.Tests.Support;
+using DistDb.Node.Platform;
 using DistDb.Tests.Support.Sql;
 using static DistDb.Tests.Support.Sql.TestDatabase;
 
@@ -17,11 +17,14 @@ public sealed class DiskRoomTests : IDisposable
 
     private readonly TestDatabase _database = new();
     private readonly DiskAccount _disk;
+    private readonly SkippingTime _time = new();
     private long _otherBytes;
+    private Action? _duringWait;
 
     public DiskRoomTests()
     {
-        _disk = DiskAccount.Open(Folder, "node 7", new MeasuredRuntime(() => ((32 * MiB) - UsedBytes - _otherBytes, 32 * MiB)));
+        _disk = DiskAccount.Open(Folder, "node 7", new Runtime(this));
+        _disk.AllowWaits(CancellationToken.None);
         _database.Restart();
         _database.Do("CREATE TABLE t (b)");
     }
@@ -220,5 +223,137 @@ public sealed class DiskRoomTests : IDisposable
         file.Length.Should().Be(20 * MiB);
     }
 
+    [Fact]
+    public void A_copy_waits_for_the_room_that_a_transaction_returns()
+    {
+        BeginLargeTransaction();
+        _duringWait = () => OnLane(_database.Writer.Suspend);
+
+        _disk.Require(15 * MiB);
+        Copy(15 * MiB);
+
+        _time.Skipped.Should().BePositive().And.BeLessThan(TimeSpan.FromSeconds(1));
+    }
+
+    [Fact]
+    public void A_copy_waits_for_the_room_that_a_query_returns()
+    {
+        var sorted = _database.Query($"{Numbers} LIMIT 8000) SELECT printf('%0900d', i) AS b FROM n ORDER BY b");
+        using var cursor = sorted.Should().BeOfType<ReadOutcome.RowsBegun>().Subject.Rest;
+        _duringWait = cursor.Dispose;
+
+        Copy(20 * MiB);
+
+        _time.Skipped.Should().BePositive();
+    }
+
+    [Fact]
+    public void A_copy_does_not_wait_forever()
+    {
+        BeginLargeTransaction();
+
+        FluentActions.Invoking(() => Copy(15 * MiB)).Should().Throw<DiskFullException>();
+
+        _time.Skipped.Should().BePositive().And.BeLessThanOrEqualTo(TimeSpan.FromSeconds(30));
+    }
+
+    [Fact]
+    public void A_copy_fails_at_once_if_waiting_cannot_help()
+    {
+        BeginLargeTransaction();
+
+        FluentActions.Invoking(() => _disk.Require(25 * MiB)).Should().Throw<DiskFullException>();
+        FluentActions.Invoking(() => Copy(25 * MiB)).Should().Throw<DiskFullException>();
+
+        _time.Skipped.Should().Be(TimeSpan.Zero);
+    }
+
+    [Fact]
+    public void A_copy_does_not_keep_its_room_while_committed_entries_wait()
+    {
+        BeginLargeTransaction();
+        _disk.NoteStall();
+
+        FluentActions.Invoking(() => Copy(MiB)).Should().Throw<DiskFullException>();
+
+        _time.Skipped.Should().Be(TimeSpan.Zero);
+    }
+
+    /// <summary>A restore executes the archived log, and sorts for its indexes, in the same way as a lane does.</summary>
+    [Theory]
+    [InlineData("INSERT INTO t SELECT randomblob(100000) FROM n")]
+    [InlineData("INSERT INTO t SELECT count(*) FROM (SELECT DISTINCT randomblob(100000) FROM n)")]
+    public void A_copy_does_not_wait_for_itself(string insert)
+    {
+        var write = _database.Log(_database.Command(Sql($"{Numbers} LIMIT 100) {insert}"))).Single();
+        _otherBytes = 20 * MiB;
+        _database.Writer.Begin(_database.NextEntry());
+
+        _database.Writer.Invoking(writer => writer.Replay(write, 0, collectRows: false)).Should().Throw<StorageFailedException>();
+
+        _time.Skipped.Should().Be(TimeSpan.Zero);
+    }
+
+    /// <summary>A lane could wait for its own transaction, and a client would wait beyond its time limit.</summary>
+    [Fact]
+    public void Lanes_and_queries_do_not_wait_for_room()
+    {
+        BeginLargeTransaction();
+        _otherBytes = _disk.Measure().BytesFor(DiskUse.Temporary) + MiB;
+        _disk.Measure();
+
+        OnLane(() => FluentActions.Invoking(() => Copy(MiB)).Should().Throw<DiskFullException>());
+        _database
+            .Query($"{Numbers} LIMIT 20000) SELECT count(*) FROM (SELECT DISTINCT printf('%0900d', i) FROM n)")
+            .Should()
+            .BeOfType<ReadOutcome.Failed>()
+            .Which.Failure.Code.Should()
+            .Be(FailureCode.DiskFull);
+
+        _time.Skipped.Should().Be(TimeSpan.Zero);
+    }
+
     private static string Insert(int megabytes) => $"{Numbers} LIMIT {megabytes * 10}) INSERT INTO t SELECT randomblob(100000) FROM n";
+
+    private static void OnLane(Action work)
+    {
+        using var lane = new DiskScope(DiskUse.Essential);
+        work();
+    }
+
+    /// <summary>Leaves a transaction open whose pages take about half of the 24 MiB that copies may use.</summary>
+    private void BeginLargeTransaction()
+    {
+        var transaction = new TransactionJournal(new(Guid.NewGuid(), StartMs, 5));
+        OnLane(() => _database.Writer.Step(transaction, Sql(Insert(15)), new(true), Timeout.InfiniteTimeSpan).Failure.Should().BeNull());
+        _disk.Measure().BytesFor(DiskUse.Temporary).Should().BeInRange(5 * MiB, 14 * MiB);
+    }
+
+    private void Copy(long byteCount)
+    {
+        using var file = new CountedFile(Path.Combine(Folder, "copy"));
+        file.Write(new byte[byteCount].AsSpan());
+    }
+
+    private sealed class SkippingTime : TimeProvider
+    {
+        public TimeSpan Skipped { get; set; }
+
+        public override long GetTimestamp() => base.GetTimestamp() + (long)(Skipped.TotalSeconds * TimestampFrequency);
+    }
+
+    /// <summary>Measures the disk of the test, and skips the time of each wait.</summary>
+    private sealed class Runtime(DiskRoomTests test) : NodeRuntime(test._time)
+    {
+        // SQLite deletes the names of its temporary files, so the directory does not show them.
+        public override (long Free, long Capacity) MeasureDisk(string folder) =>
+            ((32 * MiB) - test.UsedBytes - (test._disk?.SortingBytes ?? 0) - test._otherBytes, 32 * MiB);
+
+        public override bool TryWait(Task task, TimeSpan? limit = null, CancellationToken cancellationToken = default)
+        {
+            test._time.Skipped += limit!.Value;
+            test._duringWait?.Invoke();
+            return false;
+        }
+    }
 }

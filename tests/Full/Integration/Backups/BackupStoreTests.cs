@@ -195,7 +195,6 @@ public sealed class BackupStoreTests : IDisposable
             previous,
             (_now, damaged),
             _place.CreateSubdirectory($"{_index}").FullName,
-            mayPostpone: false,
             default
         );
         await new WatchedTarget(Target, () => _beforeChange()).DeleteAsync(earlier.Select(old => $"{old}"), default);

@@ -134,6 +134,41 @@ public sealed class SmallDiskTests
         }
     }
 
+    [Fact]
+    [Trait("Suite", "large")]
+    public async Task A_restore_waits_for_a_transaction_that_has_taken_its_room()
+    {
+        await using var cluster = ProcessCluster.Create(0, _ => ["--host", "127.0.0.1", "--transaction-idle", "60s"]);
+        var node = cluster.Master;
+        using var disk = SmallDisk.Mount(FolderOf(node), 256 << 10);
+        cluster.StartAll();
+        await cluster.WaitUntilReadyAsync();
+        (await node.ExecAsync("CREATE TABLE t AS " + Rows(4000, "0 AS a, zeroblob(900) AS b"))).IsOk.Should().BeTrue();
+        using var http = new HttpClient { BaseAddress = node.Address };
+        using var request = new HttpRequestMessage(HttpMethod.Post, "/restore/copy");
+        request.Content = new ByteArrayContent(await http.GetByteArrayAsync("/backup/main"));
+        await using var tenant = new DistDbConnection($"Servers={node.Address}");
+        await tenant.OpenAsync();
+        var drive = new DriveInfo(FolderOf(node));
+
+        // Each savepoint keeps another copy of the table. The copies of a restore must leave 64 MiB.
+        await RunAsync(tenant, "BEGIN CONCURRENT");
+        for (var i = 1; drive.AvailableFreeSpace > 64 << 20; i++)
+        {
+            await RunAsync(tenant, $"SAVEPOINT s{i}; UPDATE t SET a = {i}");
+        }
+
+        var restore = node.SendAsync(request);
+        var transfers = new DirectoryInfo(Path.Combine(FolderOf(node), "transfers"));
+        await Wait.UntilAsync("the upload has begun", () =>
+            restore.IsCompleted || transfers.EnumerateFiles("*", SearchOption.AllDirectories).Any(file => file.Length == 0)
+        );
+        await RunAsync(tenant, "ROLLBACK");
+
+        var answer = await restore;
+        answer.IsOk.Should().BeTrue(answer.Text);
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
