@@ -162,7 +162,7 @@ internal sealed class JsonOutput : IDisposable
         catch (TimeoutException)
         {
             _context.Abort();
-            throw new ResponseAbortedException();
+            throw new ResponseAbortedException("The client did not read the response within the time limit.");
         }
     }
 
@@ -225,5 +225,6 @@ internal sealed class JsonOutput : IDisposable
     }
 }
 
-/// <summary>The connection was closed during a response, because its client has read nothing for the node's time limit.</summary>
-internal sealed class ResponseAbortedException() : Exception("The client did not read the response within the time limit.");
+/// <summary>The connection was closed during a response.</summary>
+/// <param name="reason">A sentence for the log.</param>
+internal sealed class ResponseAbortedException(string reason) : Exception(reason);

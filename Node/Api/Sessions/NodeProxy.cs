@@ -35,11 +35,13 @@ internal sealed class NodeProxy(ClusterTopology topology, TlsStore tls) : IDispo
     /// <summary>Forwards the request to another node, and writes its response.</summary>
     /// <param name="context">The request; its body was already read.</param>
     /// <returns>Null, or why there is no response. Then nothing was written.</returns>
+    /// <exception cref="ResponseAbortedException">Only a part of the response has arrived.</exception>
     public Task<Unanswered?> ForwardAsync(HttpContext context, NodeId owner, ReadOnlyMemory<byte> body) =>
         ForwardAsync(context, owner, "The stream's node", new ReadOnlyMemoryContent(body));
 
     /// <summary>Forwards a request to the master while its body arrives, whatever its size, and writes the response.</summary>
     /// <returns>Null, or why there is no response. Then nothing was written.</returns>
+    /// <exception cref="ResponseAbortedException">Only a part of the response has arrived.</exception>
     public async Task<Unanswered?> ForwardToMasterAsync(HttpContext context)
     {
         var master = topology.Master;
@@ -122,7 +124,16 @@ internal sealed class NodeProxy(ClusterTopology topology, TlsStore tls) : IDispo
             }
 
             FinalNewline.Skip(context);
-            await response.Content.CopyToAsync(context.Response.Body, context.RequestAborted);
+            try
+            {
+                await response.Content.CopyToAsync(context.Response.Body, context.RequestAborted);
+            }
+            catch (HttpRequestException)
+            {
+                // The client sees what it would have seen from that node, and cannot take the part for a whole response.
+                context.Abort();
+                throw new ResponseAbortedException($"{role} {owner} has failed, or has aborted its own response.");
+            }
         }
 
         return null;

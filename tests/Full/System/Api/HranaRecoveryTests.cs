@@ -58,6 +58,28 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
         (await stream.ExecuteAsync("SELECT count(*) FROM t")).Should().Be("1");
     }
 
+    [Fact]
+    public async Task Forwarded_response_is_aborted_if_its_node_fails_while_sending_it()
+    {
+        await using var cluster = await ProcessCluster.StartAsync(2, "--transaction-idle", "30s", "--timeout", "120s");
+        var leader = await cluster.FindLeaderAsync();
+        var owner = cluster.Nodes.First(node => node != leader);
+        var begun = await owner.PostAsync("/transactions", """{"mode":"read_only"}""");
+        using var http = new HttpClient { BaseAddress = leader.Address };
+        using var request = new HttpRequestMessage(HttpMethod.Post, $"/transactions/{begun.Json.GetProperty("id")}");
+
+        // JSON needs six bytes for each of these characters, so the response is larger than the buffers of all sockets on its way.
+        request.Content = new StringContent("""{"statements":[{"query":"SELECT printf('%.*c', 8000000, char(1))"}]}""");
+        using var response = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
+        response.EnsureSuccessStatusCode();
+
+        owner.Kill();
+
+        await response.Content.Awaiting(content => content.CopyToAsync(Stream.Null)).Should().ThrowAsync<HttpRequestException>();
+        await Wait.ForAsync(() => leader.Log.Should().ContainAny("Response aborted", "fail:"));
+        leader.Log.Should().NotContain("fail:");
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false, Traits = ["Suite", "large"])]
