@@ -11,6 +11,9 @@ internal sealed class FileCompactor(Connection connection, WriterTransaction tra
     /// <summary>Fewer free pages are not worth the work: 1 MiB.</summary>
     private const int FreePagesMin = 256;
 
+    /// <summary>About the most that one release writes to the write-ahead log: four pages for each of the 16 that it moves.</summary>
+    private const int ReleaseBytes = 16 * 4 * 4096;
+
     private static readonly TimeSpan _stepMax = TimeSpan.FromMilliseconds(5);
 
     private readonly InternalStatement _countFree = connection.CreateInternal("PRAGMA freelist_count");
@@ -36,11 +39,14 @@ internal sealed class FileCompactor(Connection connection, WriterTransaction tra
     public bool Run()
     {
         var (started, fits) = (connection.Runtime.Time.GetTimestamp(), true);
+
+        // If only time limited a step, it would never fit on a fast machine with a full disk, which needs it most.
+        var releasesLeft = Math.Max(1, connection.Disk.Room.BytesFor(DiskUse.Replay) / ReleaseBytes);
         using (new DiskScope(DiskUse.Replay))
         {
             try
             {
-                while (Read(_countFree) > 0 && connection.Runtime.Time.GetElapsedTime(started) < _stepMax)
+                while (releasesLeft-- > 0 && Read(_countFree) > 0 && connection.Runtime.Time.GetElapsedTime(started) < _stepMax)
                 {
                     _release.Run();
                 }

@@ -335,11 +335,12 @@ public sealed class DiskRoomTests : IDisposable
         file.Write(new byte[byteCount].AsSpan());
     }
 
+    /// <summary>Passes only during waits, so everything else seems to run on an infinitely fast machine.</summary>
     private sealed class SkippingTime : TimeProvider
     {
         public TimeSpan Skipped { get; set; }
 
-        public override long GetTimestamp() => base.GetTimestamp() + (long)(Skipped.TotalSeconds * TimestampFrequency);
+        public override long GetTimestamp() => (long)(Skipped.TotalSeconds * TimestampFrequency);
     }
 
     /// <summary>Measures the disk of the test, and skips the time of each wait.</summary>
