@@ -44,6 +44,12 @@ internal sealed partial class BackupSchedule(
     /// <summary>How long a damaged object is reported after it was stored again.</summary>
     private static readonly TimeSpan _damageReportDuration = TimeSpan.FromDays(1);
 
+    /// <summary>
+    /// The pauses before a backup starts again because a copy had no room. A running write may take that room (ADR 40), so without these
+    /// attempts, one large statement could leave any database without a backup for a whole interval.
+    /// </summary>
+    private static readonly TimeSpan[] _postponements = [TimeSpan.FromSeconds(2), TimeSpan.FromSeconds(10), TimeSpan.FromSeconds(30)];
+
     private static readonly TimeSpan _readyPollInterval = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan _retryIntervalMax = TimeSpan.FromMinutes(5);
 
@@ -58,6 +64,9 @@ internal sealed partial class BackupSchedule(
     private (BackupName? Name, BackupList? Content) _list;
     private volatile FailureStatus? _gaps;
     private volatile IReadOnlyList<DamagedObject> _damaged = [];
+
+    // Counted until any node has made a backup. Otherwise nodes that take turns with the target's lock could postpone it forever.
+    private int _postponedCount;
 
     // The objects that a restore could not read. The next backup reads them back.
     private readonly ConcurrentDictionary<string, byte> _suspects = [];
@@ -346,6 +355,7 @@ internal sealed partial class BackupSchedule(
         }
 
         _list = (lists.LastOrDefault(), content);
+        _postponedCount = 0;
         _gaps = content?.DescribeGaps() is { } gaps ? new(lists[^1].MadeAt, gaps, IsResolved: false) : null;
         _damaged = content?.Damaged ?? [];
     }
@@ -371,6 +381,21 @@ internal sealed partial class BackupSchedule(
     }
 
     private async Task<bool> TryBackUpAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await TryBackUpOnceAsync(mayPostpone: _postponedCount < _postponements.Length, cancellationToken);
+        }
+        catch (BackupPostponedException e)
+        {
+            var pause = _postponements[_postponedCount++];
+            LogPostponed(pause, e.Database, e.Message);
+            await WaitForRetryAsync(pause, cancellationToken);
+            return true;
+        }
+    }
+
+    private async Task<bool> TryBackUpOnceAsync(bool mayPostpone, CancellationToken cancellationToken)
     {
         for (var look = 0; AwaitsRestore() || (look < ReadyLooksMax && !isReady()); look++)
         {
@@ -440,7 +465,15 @@ internal sealed partial class BackupSchedule(
             long bytes;
             try
             {
-                (list, bytes) = await store.WriteListAsync(snapshot, name, _list.Content, (checkedAt, damaged), folder, cancellationToken);
+                (list, bytes) = await store.WriteListAsync(
+                    snapshot,
+                    name,
+                    _list.Content,
+                    (checkedAt, damaged),
+                    folder,
+                    mayPostpone,
+                    cancellationToken
+                );
             }
             catch (Exception e) when (DiskFullException.Find(e) is not null && _list.Content is { } last)
             {
@@ -462,7 +495,7 @@ internal sealed partial class BackupSchedule(
             await DeleteOldAsync(timeline, list, options, cancellationToken);
             return true;
         }
-        catch (Exception e) when (!IsStop(e, cancellationToken))
+        catch (Exception e) when (e is not BackupPostponedException && !IsStop(e, cancellationToken))
         {
             ReportFailure(e.Message);
             return false;
@@ -558,6 +591,13 @@ internal sealed partial class BackupSchedule(
             + "check the target's permissions and the free disk space there and on the node."
     )]
     private partial void LogFailed(string target, string reason, TimeSpan retryInterval);
+
+    [LoggerMessage(
+        EventId = 820,
+        Level = LogLevel.Information,
+        Message = "The scheduled backup starts again in {Pause}, because this node had no room to copy the database {Database}: {Reason}"
+    )]
+    private partial void LogPostponed(TimeSpan pause, string database, string reason);
 
     [LoggerMessage(
         EventId = 803,

@@ -2,8 +2,10 @@ using System.Collections.Concurrent;
 using System.IO.Hashing;
 using System.Text;
 using DistDb.Node.Commands;
+using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Statements;
 using DistDb.Node.Disk;
 using DistDb.Node.Encryption;
 using DistDb.Node.ObjectStorage;
@@ -95,13 +97,16 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
     /// <param name="previous">The timeline's newest list, or null.</param>
     /// <param name="check">When the objects of that list were checked, and which of them are damaged.</param>
     /// <param name="folder">An empty directory for temporary files.</param>
+    /// <param name="mayPostpone">Whether to give up instead of starting a new gap, if this node has no room for a database's copy.</param>
     /// <returns>The list, and the bytes that were stored.</returns>
+    /// <exception cref="BackupPostponedException">It has given up, and has stored nothing.</exception>
     public async Task<(BackupList List, long Bytes)> WriteListAsync(
         IBackupSnapshot snapshot,
         BackupName name,
         BackupList? previous,
         (DateTimeOffset At, IReadOnlyList<DamagedObject> Damaged) check,
         string folder,
+        bool mayPostpone,
         CancellationToken cancellation
     )
     {
@@ -201,8 +206,14 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
             catch (Exception e)
                 when ((path is null ? PinnedDatabases.IsOfStorage(e) : e is DiskFullException) && !token.IsCancellationRequested)
             {
-                // Smaller databases may still fit into the target. Its other failures affect all.
                 var old = Find(database);
+                var lacksRoom = path is null && e is DiskFullException or StorageFailedException { SqliteCode: SqliteErrors.Full };
+                if (mayPostpone && lacksRoom && old?.Gap is null)
+                {
+                    throw new BackupPostponedException(database.Name, e.Message);
+                }
+
+                // Smaller databases may still fit into the target. Its other failures affect all.
                 listed[database.Name] = Inherit(old, previous, existing, e.Message)
                     ?? fresh with
                     {

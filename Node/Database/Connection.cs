@@ -551,7 +551,7 @@ internal sealed unsafe class Connection : IDisposable
             throw StorageFailed(code, "the write-ahead log could not be truncated");
         }
 
-        // Only now is the room free. A copy that looked in between would find neither the room nor its holder.
+        // Only now is the room free. Otherwise a waiting restore could find neither the room nor its holder.
         Meter.BeginTransaction();
     }
 

@@ -19,11 +19,6 @@ internal sealed class DiskAccount : IDisposable
 
     private const long UnmeasuredBytesMax = 1 << 20;
 
-    private static readonly TimeSpan _waitInterval = TimeSpan.FromMilliseconds(100);
-
-    /// <summary>Longer than a statement takes by default, and as long as a transaction may keep others waiting.</summary>
-    private static readonly TimeSpan _copyWaitMax = TimeSpan.FromSeconds(30);
-
     /// <summary>Longer than the pauses between two attempts of stalled work, so that the state does not flicker.</summary>
     private static readonly TimeSpan _stallDuration = TimeSpan.FromSeconds(2);
 
@@ -50,6 +45,9 @@ internal sealed class DiskAccount : IDisposable
 
     /// <summary>The account of files that belong to no node, such as those of the tools. Only the operating system limits them.</summary>
     public static DiskAccount None { get; } = new("", "this machine", NodeRuntime.Machine);
+
+    /// <summary>The pause between two attempts of a write that waits for room.</summary>
+    public static TimeSpan WaitInterval { get; } = TimeSpan.FromMilliseconds(100);
 
     /// <summary>The full path of the directory, with a trailing separator; empty for <see cref="None"/>.</summary>
     public string Folder { get; }
@@ -88,7 +86,7 @@ internal sealed class DiskAccount : IDisposable
     /// <summary>The size of the disk; <see cref="DiskRoom.UnknownBytes"/> if it is unknown.</summary>
     public long CapacityBytes => Interlocked.Read(ref _capacityBytes);
 
-    /// <summary>The bytes that open write transactions have taken, except those in copies.</summary>
+    /// <summary>The bytes that open write transactions have taken, except those of a restore (<see cref="RoomWait"/>).</summary>
     public long UncommittedBytes => Interlocked.Read(ref _uncommittedBytes);
 
     /// <summary>The bytes that open write transactions have written, also in space that files already had.</summary>
@@ -175,14 +173,15 @@ internal sealed class DiskAccount : IDisposable
     }
 
     /// <summary>
-    /// Checks that a copy fits, before it begins. Its bytes are taken later, while it is written. So a temporary copy can count on the room
-    /// for which it would wait then (<see cref="TryWaitForStatements"/>).
+    /// Checks that a copy fits, before it begins. Its bytes are taken later, while it is written. So with a <see cref="RoomWait"/>, it can
+    /// count on the room for which it would wait then.
     /// </summary>
     /// <exception cref="DiskFullException">It does not fit.</exception>
     public void Require(long bytes, DiskUse use = DiskUse.Temporary)
     {
         var room = Measure();
-        if (bytes > room.BytesFor(use, bytes) && !(use == DiskUse.Temporary && FitsAfterStatements(bytes)))
+        var mayWait = use == DiskUse.Temporary && RoomWait.Current is not null;
+        if (bytes > room.BytesFor(use, bytes) && !(mayWait && FitsAfterStatements(bytes)))
         {
             throw room.Refuse(use, bytes);
         }
@@ -227,7 +226,7 @@ internal sealed class DiskAccount : IDisposable
     /// <summary>Changes <see cref="SortingBytes"/>, by a negative number if a file has shrunk.</summary>
     public void CountSorting(long bytes) => Interlocked.Add(ref _sortingBytes, bytes);
 
-    /// <summary>Counts a size change of a statement's or transaction's temporary file, unless that works for a copy.</summary>
+    /// <summary>Counts a size change of a statement's or transaction's temporary file, unless that works for a restore.</summary>
     public void CountStatementFile(long bytes) => Interlocked.Add(ref _statementFileBytes, bytes);
 
     /// <summary>Takes over the ballast of an earlier process, or creates one. The directory must be locked.</summary>
@@ -255,26 +254,19 @@ internal sealed class DiskAccount : IDisposable
         }
 
         NoteStall();
-        Runtime.Sleep(_waitInterval, _stopping);
+        Runtime.Sleep(WaitInterval, _stopping);
         return AllowsWaits;
     }
 
     /// <summary>
-    /// Blocks the thread of a copy for a moment, if it lacks only room that running statements and transactions hold. Otherwise, one large
-    /// write of a tenant could make any backup or restore fail.
+    /// Whether temporary bytes would fit if the running statements and transactions returned their room. On a stalled disk they never do,
+    /// because committed entries may need the room that the waiting work has already taken.
     /// </summary>
-    /// <param name="bytes">The bytes that did not fit.</param>
-    /// <param name="since">The timestamp of the first call for these bytes. That call passes null, and gets it set.</param>
-    /// <returns>False if waiting cannot help, it has taken too long, or the node stops.</returns>
-    public bool TryWaitForStatements(long bytes, ref long? since)
+    public bool FitsAfterStatements(long bytes)
     {
-        if (!FitsAfterStatements(bytes) || Runtime.Time.GetElapsedTime(since ??= Runtime.Time.GetTimestamp()) >= _copyWaitMax)
-        {
-            return false;
-        }
-
-        Runtime.Sleep(_waitInterval, _stopping);
-        return AllowsWaits;
+        // Read before the measurement, so that bytes which are returned in between are counted twice instead of not at all.
+        var heldBytes = Interlocked.Read(ref _statementFileBytes) + UncommittedBytes;
+        return AllowsWaits && Measure() is { IsStalled: false } room && bytes <= room.BytesFor(DiskUse.Temporary) + heldBytes;
     }
 
     /// <inheritdoc cref="Ballast.TryShed"/>
@@ -299,16 +291,5 @@ internal sealed class DiskAccount : IDisposable
 
         // SQLite's list of file systems keeps the account until the process ends. It must not keep the rest of the node.
         (Runtime, _stopping) = (NodeRuntime.Machine, new(canceled: true));
-    }
-
-    /// <summary>
-    /// Whether a copy's bytes would fit if the running statements and transactions returned their room. On a stalled disk they never do,
-    /// because committed entries may need the room that the copy has already taken.
-    /// </summary>
-    private bool FitsAfterStatements(long bytes)
-    {
-        // Read before the measurement, so that bytes which are returned in between are counted twice instead of not at all.
-        var heldBytes = Interlocked.Read(ref _statementFileBytes) + UncommittedBytes;
-        return AllowsWaits && Measure() is { IsStalled: false } room && bytes <= room.BytesFor(DiskUse.Temporary) + heldBytes;
     }
 }

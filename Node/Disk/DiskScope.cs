@@ -27,14 +27,11 @@ internal sealed class DiskScope : IDisposable
     /// <summary>Whether a write waits for room instead of failing, until the node stops.</summary>
     public bool Waits { get; init; }
 
-    /// <summary>Whether the thread executes a client's statement.</summary>
-    public bool IsOfClient { get; set; }
-
     /// <summary>
-    /// Whether the thread works on a copy, and may wait for statements to return their room. A lane never does, even if it makes a copy,
-    /// because it could wait for its own transaction.
+    /// How the next bytes wait for statements to return their room, or null if they do not. A lane never does, even if a restore has
+    /// started its thread, because it could wait for its own transaction.
     /// </summary>
-    public bool IsOfCopy => Use == DiskUse.Temporary && !IsOfClient && _outer?.IsOfCopy != false;
+    public RoomWait? RoomWait => IsOnlyTemporary ? RoomWait.Current : null;
 
     /// <summary>
     /// Returns a second room into which all <see cref="SpentBytes"/> must fit, such as that of a follower; or null. It is called for each
@@ -55,6 +52,8 @@ internal sealed class DiskScope : IDisposable
     public DiskFullException? Refusal { get; private set; }
 
     private bool IsOutermost { get; init; }
+
+    private bool IsOnlyTemporary => Use == DiskUse.Temporary && _outer?.IsOnlyTemporary != false;
 
     /// <summary>Returns the <see cref="Refusal"/> of an error that has just occurred on the calling thread, or null.</summary>
     public static DiskFullException? TakeRefusal()
@@ -83,7 +82,7 @@ internal sealed class DiskScope : IDisposable
         long? refusedAt = null;
         while (newBytes > 0 && !disk.TryTake(newBytes, Use, SpentBytes))
         {
-            var hasWaited = Waits ? disk.TryWait() : IsOfCopy && disk.TryWaitForStatements(newBytes, ref refusedAt);
+            var hasWaited = Waits ? disk.TryWait() : RoomWait?.TryWait(disk, newBytes, ref refusedAt) == true;
             if (!hasWaited)
             {
                 return Refuse(disk, newBytes);
@@ -110,11 +109,11 @@ internal sealed class DiskScope : IDisposable
     /// <param name="isOfClient">False for a statement from the log, and for the sorts of backups and restores themselves.</param>
     public bool TrySpendOnSorting(DiskAccount disk, long newBytes, bool isOfClient)
     {
-        var outside = (Use, IsOfClient);
-        (Use, IsOfClient) = (Use <= DiskUse.Cleanup ? DiskUse.Temporary : Use, IsOfClient || isOfClient);
+        var use = Use;
+        Use = use <= DiskUse.Cleanup ? DiskUse.Temporary : use;
         var isShared = isOfClient && newBytes > 0 && Use == DiskUse.Temporary;
         var fits = TrySpend(disk, newBytes, newBytes) && (!isShared || LeavesRoomForCopies(disk));
-        (Use, IsOfClient) = outside;
+        Use = use;
         return fits;
     }
 

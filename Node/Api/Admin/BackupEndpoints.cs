@@ -410,8 +410,8 @@ internal sealed class BackupEndpoints(
     }
 
     /// <summary>
-    /// Like <see cref="TransferAsync"/>, but with <c>?forward=true</c>, another node passes the request on to the master. A client behind a
-    /// load balancer or tunnel cannot choose its node.
+    /// Like <see cref="TransferAsync"/>, but for a restore or import, which waits for disk space. With <c>?forward=true</c>, another node
+    /// passes the request on to the master, because a client behind a load balancer or tunnel cannot choose its node.
     /// </summary>
     public async Task<IResult> TransferAtMasterAsync(HttpContext context, Func<string, Task<IResult>> handle)
     {
@@ -422,6 +422,7 @@ internal sealed class BackupEndpoints(
         context.Features.GetRequiredFeature<IHttpMaxRequestBodySizeFeature>().MaxRequestBodySize = null;
         if (QueryFlag.Read(context.Request, Forward) != true || schema.IsMaster)
         {
+            using var wait = new RoomWait(context.RequestAborted);
             return await TransferAsync(context, handle);
         }
 

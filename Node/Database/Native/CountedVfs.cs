@@ -175,7 +175,7 @@ internal static unsafe class CountedVfs
             Vfs = vfs,
             IsWal = (flags & OpenWal) != 0,
             IsForSorting = name == null && (flags & OpenStatementJournal) == 0,
-            IsOfStatement = name == null && (StatementLimits.OfClient is not null || !DiskScope.Current.IsOfCopy),
+            IsOfStatement = name == null && DiskScope.Current.RoomWait is null,
             MeterHandle = meter is null ? 0 : GCHandle.ToIntPtr(GCHandle.Alloc(meter)),
             Name = name,
             TemporaryName = temporaryName,
@@ -433,7 +433,7 @@ internal static unsafe class CountedVfs
         var state = *file;
         var code = state->Original->Close(file);
 
-        // Only now is the room of a temporary file free. A copy that looked in between would find neither the room nor its holder.
+        // Only now is the room of a temporary file free. Otherwise a waiting restore could find neither the room nor its holder.
         Shorten(state, 0);
         NativeMemory.Free(state->TemporaryName);
         if (state->Meter is { } meter)
@@ -516,7 +516,7 @@ internal static unsafe class CountedVfs
         public bool IsWal;
         public bool IsForSorting;
 
-        /// <summary>Whether it is a temporary file for whose room a copy may wait. A copy must not wait for its own files.</summary>
+        /// <summary>Whether it is a temporary file for whose room a restore may wait. A restore must not wait for its own files.</summary>
         public bool IsOfStatement;
 
         /// <summary>In a database, this state itself; in a write-ahead log, the state of its database; in other files, null.</summary>

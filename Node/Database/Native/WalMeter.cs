@@ -60,8 +60,9 @@ internal sealed class WalMeter(DiskAccount disk)
     {
         if (_writtenEnd > 0)
         {
-            disk.CountTransaction(-_takenBytes, -TransactionBytes, Math.Max(0, CommittedBytes - _begin?.CommittedBytes ?? 0));
+            // In this order, or a waiting restore could find neither the room nor its holder.
             SetContent(_committedBytes);
+            disk.CountTransaction(-_takenBytes, -TransactionBytes, Math.Max(0, CommittedBytes - _begin?.CommittedBytes ?? 0));
         }
 
         (_writtenEnd, _takenBytes, TransactionBytes, _hasCommitted) = (0, 0, 0, false);
@@ -99,7 +100,7 @@ internal sealed class WalMeter(DiskAccount disk)
 
         if (_begin is not null)
         {
-            var taken = scope.IsOfCopy ? 0 : newBytes + growth;
+            var taken = scope.RoomWait is null ? newBytes + growth : 0;
             TransactionBytes += spent;
             _takenBytes += taken;
             disk.CountTransaction(taken, spent);
@@ -128,9 +129,9 @@ internal sealed class WalMeter(DiskAccount disk)
     /// <summary>Notes that the log's file, or the database's, was closed.</summary>
     public void Close()
     {
+        SetContent(0);
         disk.CountTransaction(-_takenBytes, -TransactionBytes);
         (_takenBytes, TransactionBytes, _committedBytes) = (0, 0, 0);
-        SetContent(0);
     }
 
     private void SetContent(long bytes)

@@ -40,8 +40,6 @@ internal sealed class WriteRoom(Connection connection, WriterTransaction transac
         // Offline writes must leave enough space for the outbox to be submitted, or the node would wait forever.
         using var scope = new DiskScope(rights.IsTentative ? DiskUse.Temporary : DiskUse.Write)
         {
-            IsOfClient = true,
-
             // The follower needs room for the open transactions of other databases too.
             Limit = () =>
                 rights.FollowerRoom?.Invoke() is { } room

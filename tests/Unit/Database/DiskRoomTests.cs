@@ -224,8 +224,9 @@ public sealed class DiskRoomTests : IDisposable
     }
 
     [Fact]
-    public void A_copy_waits_for_the_room_that_a_transaction_returns()
+    public void A_restore_waits_for_the_room_that_a_transaction_returns()
     {
+        using var wait = new RoomWait(default);
         BeginLargeTransaction();
         _duringWait = () => OnLane(_database.Writer.Suspend);
 
@@ -236,10 +237,11 @@ public sealed class DiskRoomTests : IDisposable
     }
 
     [Fact]
-    public void A_copy_waits_for_the_room_that_a_query_returns()
+    public void A_restore_waits_for_the_room_that_a_query_returns()
     {
         var sorted = _database.Query($"{Numbers} LIMIT 8000) SELECT printf('%0900d', i) AS b FROM n ORDER BY b");
         using var cursor = sorted.Should().BeOfType<ReadOutcome.RowsBegun>().Subject.Rest;
+        using var wait = new RoomWait(default);
         _duringWait = cursor.Dispose;
 
         Copy(20 * MiB);
@@ -248,18 +250,33 @@ public sealed class DiskRoomTests : IDisposable
     }
 
     [Fact]
-    public void A_copy_does_not_wait_forever()
+    public void A_restore_does_not_wait_forever()
     {
+        using var wait = new RoomWait(default);
         BeginLargeTransaction();
 
         FluentActions.Invoking(() => Copy(15 * MiB)).Should().Throw<DiskFullException>();
 
-        _time.Skipped.Should().BePositive().And.BeLessThanOrEqualTo(TimeSpan.FromSeconds(30));
+        _time.Skipped.Should().BeCloseTo(TimeSpan.FromSeconds(30), DiskAccount.WaitInterval);
     }
 
     [Fact]
-    public void A_copy_fails_at_once_if_waiting_cannot_help()
+    public void A_restore_stops_waiting_when_its_client_leaves()
     {
+        using var client = new CancellationTokenSource();
+        using var wait = new RoomWait(client.Token);
+        BeginLargeTransaction();
+        _duringWait = client.Cancel;
+
+        FluentActions.Invoking(() => Copy(15 * MiB)).Should().Throw<DiskFullException>();
+
+        _time.Skipped.Should().Be(DiskAccount.WaitInterval);
+    }
+
+    [Fact]
+    public void A_restore_fails_at_once_if_waiting_cannot_help()
+    {
+        using var wait = new RoomWait(default);
         BeginLargeTransaction();
 
         FluentActions.Invoking(() => _disk.Require(25 * MiB)).Should().Throw<DiskFullException>();
@@ -269,8 +286,9 @@ public sealed class DiskRoomTests : IDisposable
     }
 
     [Fact]
-    public void A_copy_does_not_keep_its_room_while_committed_entries_wait()
+    public void A_restore_does_not_keep_its_room_while_committed_entries_wait()
     {
+        using var wait = new RoomWait(default);
         BeginLargeTransaction();
         _disk.NoteStall();
 
@@ -283,8 +301,9 @@ public sealed class DiskRoomTests : IDisposable
     [Theory]
     [InlineData("INSERT INTO t SELECT randomblob(100000) FROM n")]
     [InlineData("INSERT INTO t SELECT count(*) FROM (SELECT DISTINCT randomblob(100000) FROM n)")]
-    public void A_copy_does_not_wait_for_itself(string insert)
+    public void A_restore_does_not_wait_for_itself(string insert)
     {
+        using var wait = new RoomWait(default);
         var write = _database.Log(_database.Command(Sql($"{Numbers} LIMIT 100) {insert}"))).Single();
         _otherBytes = 20 * MiB;
         _database.Writer.Begin(_database.NextEntry());
@@ -294,22 +313,20 @@ public sealed class DiskRoomTests : IDisposable
         _time.Skipped.Should().Be(TimeSpan.Zero);
     }
 
-    /// <summary>A lane could wait for its own transaction, and a client would wait beyond its time limit.</summary>
+    /// <summary>A lane could wait for its own transaction, and a backup would keep its snapshot meanwhile.</summary>
     [Fact]
-    public void Lanes_and_queries_do_not_wait_for_room()
+    public void Other_work_does_not_wait_for_room()
     {
         BeginLargeTransaction();
-        _otherBytes = _disk.Measure().BytesFor(DiskUse.Temporary) + MiB;
-        _disk.Measure();
+        var copy = FluentActions.Invoking(() => Copy(15 * MiB));
 
-        OnLane(() => FluentActions.Invoking(() => Copy(MiB)).Should().Throw<DiskFullException>());
-        _database
-            .Query($"{Numbers} LIMIT 20000) SELECT count(*) FROM (SELECT DISTINCT printf('%0900d', i) FROM n)")
-            .Should()
-            .BeOfType<ReadOutcome.Failed>()
-            .Which.Failure.Code.Should()
-            .Be(FailureCode.DiskFull);
+        using (new RoomWait(default))
+        {
+            OnLane(() => copy.Should().Throw<DiskFullException>());
+        }
 
+        copy.Should().Throw<DiskFullException>();
+        FluentActions.Invoking(() => _disk.Require(15 * MiB)).Should().Throw<DiskFullException>();
         _time.Skipped.Should().Be(TimeSpan.Zero);
     }
 

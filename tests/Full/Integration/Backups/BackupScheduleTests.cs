@@ -1,6 +1,8 @@
 using DistDb.Node.Backups;
 using DistDb.Node.Commands;
+using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Disk;
 using DistDb.Node.Replication.Transfers;
 using DistDb.Tests.Support;
 using Microsoft.Extensions.Logging.Testing;
@@ -12,6 +14,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
 {
     private static readonly TimeSpan _hour = TimeSpan.FromHours(1);
     private static readonly TimeSpan _minute = TimeSpan.FromMinutes(1);
+    private static readonly StorageFailedException _noRoom = new(new DiskFullException("No room.", DiskUse.Temporary, 0), "No copy.");
 
     private readonly DirectoryInfo _place = Directory.CreateTempSubdirectory("distdb-backup-schedule-");
     private readonly TimerCountingTime _time = new(new(2026, 11, 28, 15, 59, 14, TimeSpan.Zero));
@@ -24,6 +27,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     private bool _isReady = true;
     private bool _awaitsRestore;
     private string? _failing;
+    private Exception _writeError = new IOException("It is damaged.");
     private long? _uploadIndex;
     private long _copyIndex;
     private Failure? _failure;
@@ -429,6 +433,51 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task Database_is_not_left_out_if_the_node_lacks_room_only_for_a_moment()
+    {
+        (_failing, _writeError) = ("a", _noRoom);
+        using var schedule = await StartAsync();
+        await UntilWaitingAsync(1);
+        Names.Should().BeEmpty();
+
+        _failing = null;
+        _time.Advance(TimeSpan.FromSeconds(2));
+        await UntilWaitingAsync(2);
+
+        BackupList.Read(Path.Combine(Folder, Names.Single()))!.DescribeGaps().Should().BeNull();
+        schedule.LastFailure.Should().BeNull();
+    }
+
+    [Fact]
+    public async Task Database_that_never_has_room_delays_the_backup_of_the_others_only_once()
+    {
+        (_failing, _writeError) = ("a", _noRoom);
+        using var schedule = await StartAsync();
+        for (var noteCount = 1; noteCount <= 3; noteCount++)
+        {
+            await UntilWaitingAsync(noteCount);
+            Names.Should().BeEmpty();
+
+            // Another node has the lock when this one tries again, which must not make this one count from the beginning.
+            await using (await new BackupFolder(Folder).TryEnterAsync(default))
+            {
+                _time.Advance(TimeSpan.FromSeconds(30));
+                await Wait.UntilAsync("it waits for the lock", () => schedule.NextAt > _time.GetUtcNow() && _time.WaitingCount > 0);
+            }
+
+            _time.Advance(5 * _minute);
+        }
+
+        await UntilWaitingAsync(5);
+        _index++;
+        _time.Advance(_hour);
+        await UntilWaitingAsync(7);
+
+        Names.Should().HaveCount(2);
+        schedule.LastFailure!.Reason.Should().StartWith("1 of 2 databases were not backed up: a.");
+    }
+
+    [Fact]
     public async Task Tar_archive_is_kept_while_one_of_its_databases_fails()
     {
         AddTarArchive();
@@ -569,7 +618,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
         ])
         {
             UploadIndex = _uploadIndex,
-            OnWrite = name => _ = name == _failing ? throw new IOException("It is damaged.") : 0,
+            OnWrite = name => _ = name == _failing ? throw _writeError : 0,
         };
         return _exception is null
             ? Task.FromResult<(IBackupSnapshot?, Failure?)>((_failure is null ? snapshot : null, _failure))

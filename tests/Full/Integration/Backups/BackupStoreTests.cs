@@ -195,6 +195,7 @@ public sealed class BackupStoreTests : IDisposable
             previous,
             (_now, damaged),
             _place.CreateSubdirectory($"{_index}").FullName,
+            mayPostpone: false,
             default
         );
         await new WatchedTarget(Target, () => _beforeChange()).DeleteAsync(earlier.Select(old => $"{old}"), default);
