@@ -151,9 +151,9 @@ public sealed class SmallDiskTests
         await tenant.OpenAsync();
         var drive = new DriveInfo(FolderOf(node));
 
-        // Each savepoint keeps another copy of the table. The copies of a restore must leave 64 MiB.
+        // Each savepoint keeps another copy of the table. A restore must leave 64 MiB, and a large write 48 MiB.
         await RunAsync(tenant, "BEGIN CONCURRENT");
-        for (var i = 1; drive.AvailableFreeSpace > 64 << 20; i++)
+        for (var i = 1; drive.AvailableFreeSpace > 57 << 20; i++)
         {
             await RunAsync(tenant, $"SAVEPOINT s{i}; UPDATE t SET a = {i}");
         }
