@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { setTimeout } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { testRetries } from '../libsql/faults.mjs';
 import { createDatabase, nodes, post, select } from '../libsql/support.mjs';
@@ -108,11 +109,19 @@ for (const dialect of ['sqlite', 'turso']) {
 test('distdb migrate applies the migrations of Drizzle once, although two instances start together', async t => {
   const { kit, out } = await prepareDrizzle(t, (await createDatabase('drizzle'))[0], 'sqlite');
   const migrate = () => run('distdb', ['migrate', out, '--databases', 'drizzle', '--url', nodes[0]]);
-  await kit("text('title')", 'generate');
+  async function generate(title, ...args) {
+    await kit(title, 'generate', ...args);
+
+    // drizzle-kit numbers a migration by the current second, so two of the same second would have no order.
+    const second = Math.floor(Date.now() / 1000);
+    while (Math.floor(Date.now() / 1000) === second) await setTimeout(50);
+  }
+
+  await generate("text('title')");
   await migrate();
   await addPost('drizzle');
-  await kit("text('title').notNull()", 'generate');
-  await kit("text('title').notNull()", 'generate', '--custom');
+  await generate("text('title').notNull()");
+  await generate("text('title').notNull()", '--custom');
   await writeFile(join(out, (await readdir(out)).sort().at(-1), 'migration.sql'), 'UPDATE posts SET likes = likes + 1;');
 
   await Promise.all([migrate(), migrate()]);
