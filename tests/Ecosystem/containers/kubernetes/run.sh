@@ -22,6 +22,15 @@ quarantines() { in_pod "$1" sh -c "ls node-$1/quarantine/*/databases/main.db 2>/
 id_of() { kubectl get pod "$1" -o 'jsonpath={.metadata.uid}'; }
 is_replaced() { [[ $(id_of "$1") != "$2" ]] && kubectl wait --for condition=Ready "pod/$1"; }
 
+# Deletes pods at the same time, and waits for their successors. The wait of "kubectl delete" has no time limit, and has hung here.
+replace_pods() { # name...
+  local -A ids
+  local pod
+  for pod in "$@"; do ids[$pod]=$(id_of "$pod"); done
+  kubectl delete pod "$@" --wait=false >/dev/null
+  for pod in "$@"; do wait_until is_replaced "$pod" "${ids[$pod]}"; done
+}
+
 count_rows() {
   request "$service/query" -d '{"command":"query","query":"SELECT count(*) FROM t","consistency":"strong"}' | jq '.rows[0][0]'
 }
@@ -81,8 +90,7 @@ restart_all() { # count
 
 delete_pod() { # id count
   step "deleting pod $1"
-  kubectl delete pod "distdb-$1" >/dev/null
-  wait_until kubectl wait --for condition=Ready "pod/distdb-$1"
+  replace_pods "distdb-$1"
   wait_for_nodes "$2"
   check_responses
 }
@@ -156,8 +164,7 @@ YAML
   wait_until in_eu sh -c "ls $backups/log/distdb-log-*"
 
   step "deleting a voter and the read replica of that release"
-  kubectl delete pod eu-1 eu-read-50 >/dev/null
-  wait_until kubectl wait --for condition=Ready pod/eu-1 pod/eu-read-50
+  replace_pods eu-1 eu-read-50
   wait_for_eu
   in_eu distdb verify >/dev/null
   prints 0 restarts
