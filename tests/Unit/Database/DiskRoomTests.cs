@@ -342,7 +342,14 @@ public sealed class DiskRoomTests : IDisposable
     private void BeginLargeTransaction()
     {
         var transaction = new TransactionJournal(new(Guid.NewGuid(), StartMs, 5));
-        OnLane(() => _database.Writer.Step(transaction, Sql(Insert(15)), new(true), Timeout.InfiniteTimeSpan).Failure.Should().BeNull());
+        OnLane(() => _database.Writer.Step(transaction, Sql(Insert(7)), new(true), Timeout.InfiniteTimeSpan).Failure.Should().BeNull());
+
+        // All tests share SQLite's memory limit, so the number of pages that stay in the cache varies. This writes all of them.
+        using (new DiskScope(DiskUse.Write))
+        {
+            _database.Writer.PrepareCommit();
+        }
+
         _disk.Measure().BytesFor(DiskUse.Temporary).Should().BeInRange(5 * MiB, 14 * MiB);
     }
 
