@@ -91,14 +91,23 @@ public sealed class DiskRoomTests : IDisposable
     {
         using var lane = new DiskScope(DiskUse.Essential);
         _database.Do(Insert(10));
-        _otherBytes = _disk.Measure().FreeBytes - (3 * MiB);
-        _disk.Measure();
+        FillDisk();
         _database.Fail("INSERT INTO t VALUES (1)").Code.Should().Be(FailureCode.DiskFull);
 
         _database.Do("DELETE FROM t WHERE rowid < 50", "DROP TABLE t");
-        while (_database.Writer.Compact()) { }
+        while (_database.Writer.Compact())
+        {
+            // On a disk with room, the write-ahead log would keep up to 2 MiB for later writes.
+            FillDisk();
+        }
 
         UsedBytes.Should().BeLessThan(MiB, "the pages that were not overwritten leave the file");
+
+        void FillDisk()
+        {
+            _otherBytes += _disk.Measure().FreeBytes - (3 * MiB);
+            _disk.Measure();
+        }
     }
 
     [Fact]
