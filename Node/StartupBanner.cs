@@ -1,7 +1,6 @@
 using System.Text.RegularExpressions;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Database;
-using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
@@ -61,7 +60,7 @@ internal static partial class StartupBanner
     /// <summary>Logs if an application has used SQLite too early for the limits of statements (docs/adr/0036).</summary>
     public static void WarnAboutLimits(ILogger logger)
     {
-        if (!SqliteAllocator.IsInstalled)
+        if (!SqliteLibrary.Bundled.LimitsStatements)
         {
             LogUnlimited(logger);
         }

@@ -44,11 +44,11 @@ build_archive() { # runtime
       build_debian_package "$program"
     fi
   else
-    # SQLite's library stays beside the program, so that nothing is unpacked at run time. A composite image would take minutes, because
+    # SQLite's libraries stay beside the program, so that nothing is unpacked at run time. A composite image would take minutes, because
     # it compiles all of .NET again.
     build publish DistDb.csproj -r "$1" --self-contained -p:PublishSingleFile=true -p:PublishReadyToRunComposite=false \
       -p:PublishDocumentationFiles=false -o "$work/publish-$1"
-    cp "$work/publish-$1"/distdb* "$work/publish-$1"/*e_sqlite3.* "$folder"
+    cp "$work/publish-$1"/distdb* "$work/publish-$1"/*e_sqlite3* "$folder"
   fi
   cp LICENSE README.md CHANGELOG.md "$folder"
   chmod -R u=rwX,go=rX "$folder"

@@ -63,12 +63,15 @@ internal sealed unsafe class Connection : IDisposable
         Count(1);
         try
         {
-            var flags = Sqlite3.OpenNoMutex | (forWrites ? Sqlite3.OpenReadWrite | Sqlite3.OpenCreate : Sqlite3.OpenReadOnly);
-            var code = Sqlite.Open(Path, out _handle, flags, CountedVfs.NameOf(Sqlite, Disk, forWrites));
+            // SQLite 3.55 loads no triggers from a file that it knows to be read-only, and a reader needs them to classify writes.
+            var flags = Sqlite3.OpenNoMutex | Sqlite3.OpenReadWrite | (forWrites ? Sqlite3.OpenCreate : 0);
+            var code = Sqlite.Open(Path, out _handle, flags, CountedVfs.NameOf(Sqlite, Disk, forWrites, isReadOnly: !forWrites));
             if (code != Sqlite3.Ok)
             {
                 throw StorageFailed(code);
             }
+
+            Configure(SqliteConfig.NoCheckpointOnClose, forWrites ? 0 : 1);
 
             // SQLite's default of 48 KB would be a third of an idle database's memory. Statements that are kept use it only while they run.
             const int WriterLookasideSlots = 8;

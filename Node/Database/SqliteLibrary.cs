@@ -13,12 +13,14 @@ namespace DistDb.Node.Database;
 
 /// <summary>
 /// A SQLite library in this process. The result of a write can depend on its version, so all replicas use the same library (docs/adr/0024).
-/// A release with a newer SQLite must also <see cref="Load"/> the library of the previous release.
 /// </summary>
 internal sealed unsafe class SqliteLibrary
 {
     /// <summary>The name that SQLitePCLRaw's provider requests.</summary>
     private const string BundledName = "e_sqlite3";
+
+    /// <summary>The name under which the build adds the library of the previous release.</summary>
+    private const string PreviousName = "e_sqlite3_previous";
 
     /// <summary>
     /// If a library uses more memory, it reuses the pages of its caches instead of allocating more. The caches of all open databases
@@ -36,9 +38,15 @@ internal sealed unsafe class SqliteLibrary
         new(
             EmbeddedLibrary.Load(BundledName) is var embedded and not 0
                 ? embedded
-                : NativeLibrary.Load(BundledName, typeof(SqliteLibrary).Assembly, null),
-            isBundled: true
+                : NativeLibrary.Load(BundledName, typeof(SqliteLibrary).Assembly, null)
         )
+    );
+
+    private static readonly Lazy<SqliteLibrary[]> _included = new(() =>
+        EmbeddedLibrary.Load(PreviousName) is var handle and not 0
+        || NativeLibrary.TryLoad(PreviousName, typeof(SqliteLibrary).Assembly, null, out handle)
+            ? [Bundled, new(handle)]
+            : [Bundled]
     );
 
     private static readonly ConcurrentDictionary<nint, Lazy<SqliteLibrary>> _others = [];
@@ -47,16 +55,13 @@ internal sealed unsafe class SqliteLibrary
     private readonly Lock _countLock = new();
     private long _databaseCount;
 
-    private SqliteLibrary(nint handle, bool isBundled = false)
+    private SqliteLibrary(nint handle)
     {
         _handle = handle;
         Api = new(handle);
         Context = GCHandle.ToIntPtr(GCHandle.Alloc(this));
 
-        if (isBundled)
-        {
-            SqliteAllocator.Install(Api);
-        }
+        LimitsStatements = SqliteAllocator.Install(Api);
 
         // A connection allocates cache pages when needed, instead of twenty when it is opened. Most connections of a node with many
         // databases are idle, and need 22 KiB instead of 103. Has no effect if SQLite was used before in this process.
@@ -65,7 +70,7 @@ internal sealed unsafe class SqliteLibrary
         CountDatabases(0);
 
         // Skip this if the application has already used the library, because the locks that it holds could then no longer be released.
-        if (isBundled && SqliteAllocator.IsInstalled)
+        if (LimitsStatements)
         {
             ProtectLocks();
         }
@@ -86,14 +91,23 @@ internal sealed unsafe class SqliteLibrary
         }
     }
 
+    /// <summary>
+    /// <see cref="Bundled"/>, and then the library of the previous release, if this platform has it. A cluster of that release needs it
+    /// until all nodes are upgraded, and so does its archived log.
+    /// </summary>
+    public static IReadOnlyList<SqliteLibrary> Included => _included.Value;
+
     /// <summary>Bytes of memory that SQLite uses in this process, mostly for cached pages.</summary>
     public static long MemoryBytes => Loaded.Sum(library => library.Api.sqlite3_memory_used());
 
     /// <summary>The <see cref="MemoryBytes"/> above which caches no longer grow.</summary>
-    public static long MemoryBytesSoftMax => Loaded.Sum(library => library.Api.sqlite3_soft_heap_limit64(-1));
+    public static long MemoryBytesSoftMax => Loaded.Max(library => library.Api.sqlite3_soft_heap_limit64(-1));
 
-    /// <summary>SQLite's version, such as <c>3.53.4</c>.</summary>
+    /// <summary>SQLite's version, such as <c>3.55.0</c>.</summary>
     public string Version { get; }
+
+    /// <summary>Whether the limits of memory and stack are enforced. False if the application had already used the same library.</summary>
+    public bool LimitsStatements { get; }
 
     /// <summary>
     /// Identifies the library by what can change the result of a write: its source, its compile options, and how it rounds. It is the same
@@ -110,7 +124,7 @@ internal sealed unsafe class SqliteLibrary
     /// <summary>A handle to this object for callbacks; never freed.</summary>
     internal nint Context { get; }
 
-    private static IEnumerable<SqliteLibrary> Loaded => _others.Select(other => other.Value.Value).Prepend(Bundled);
+    private static IEnumerable<SqliteLibrary> Loaded => Included.Concat(_others.Select(other => other.Value.Value));
 
     /// <summary>
     /// Lets Microsoft.Data.Sqlite use the bundled library, unless the application has chosen another one. Does nothing when called again;

@@ -33,8 +33,8 @@ internal static partial class EmbeddedLibrary
             );
         }
 
-        // The library stays mapped after the descriptor is closed.
-        using var file = new FileStream(new SafeFileHandle(descriptor, ownsHandle: true), FileAccess.Write, bufferSize: 0);
+        // The descriptor stays open. If the next library got the same number, and so the same path, the loader would return this one.
+        using var file = new FileStream(new SafeFileHandle(descriptor, ownsHandle: false), FileAccess.Write, bufferSize: 0);
         content.CopyTo(file);
         try
         {

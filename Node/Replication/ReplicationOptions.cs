@@ -39,8 +39,8 @@ internal sealed record ReplicationOptions
     /// <summary>How long the nodes of a new cluster wait for all of them before a majority is enough. Default 3 s.</summary>
     public TimeSpan FormationTimeout { get; init; } = TimeSpan.FromSeconds(3);
 
-    /// <summary>The SQLite libraries that this node can use, the newest first. Default: only the bundled one.</summary>
-    public IReadOnlyList<SqliteLibrary> SqliteLibraries { get; init; } = [SqliteLibrary.Bundled];
+    /// <summary>The SQLite libraries that this node can use, the newest first. Default: those of the program.</summary>
+    public IReadOnlyList<SqliteLibrary> SqliteLibraries { get; init; } = SqliteLibrary.Included;
 
     /// <summary>Which nodes accept schema changes in a new cluster. Default: the master.</summary>
     public SchemaPolicy SchemaPolicy { get; init; }

@@ -193,6 +193,11 @@ internal sealed class PinnedDatabase : IDisposable
             connection.RunInternal("BEGIN");
             return new ComputedContent(connection).Recompute(rebuildsFullText: false, protectsValues: true);
         }
+        catch (StorageFailedException e) when (e is { IsDamage: true, IsOfChecksum: false })
+        {
+            // This connection has read the same schema, so it is the other version that refuses it.
+            return new() { Violations = { $"SQLite {library} cannot read it: {e.Reason}." } };
+        }
         finally
         {
             DatabaseFile.Delete(copy);

@@ -329,7 +329,9 @@ internal static class DatabaseFile
             );
             connection.Open();
             using var command = connection.CreateCommand();
-            command.CommandText = query;
+
+            // With this setting, SQLite skips definitions that it cannot parse. They may be valid in the version that the cluster uses.
+            command.CommandText = $"PRAGMA writable_schema = ON; {query}";
             using var row = command.ExecuteReader();
             return row.Read() ? [.. Enumerable.Range(0, row.FieldCount).Select(row.GetValue)] : null;
         }

@@ -152,7 +152,7 @@ internal sealed partial class UsabilityCheck(Connection connection)
     private string? FindError(string sql, Func<string, string?> attempt)
     {
         var authorizer = connection.Authorizer;
-        authorizer.BeginPrepare(maySetPragma: false);
+        authorizer.BeginPrepare(sql, maySetPragma: false);
         authorizer.Bypass = false;
         connection.Limit.Arm();
         try

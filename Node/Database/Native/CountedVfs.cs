@@ -45,7 +45,7 @@ internal static unsafe class CountedVfs
     private const long OpenBytesMax = 64 << 10;
 
     // Never freed, because SQLite may use a VFS after its connection was disposed. Each start of a node adds a few.
-    private static readonly ConcurrentDictionary<(Sqlite3, DiskAccount, bool, bool), Lazy<string>> _names = [];
+    private static readonly ConcurrentDictionary<(Sqlite3, DiskAccount, bool, bool, bool), Lazy<string>> _names = [];
     private static int _count;
 
     /// <summary>The name of the VFS to open a file with.</summary>
@@ -53,9 +53,18 @@ internal static unsafe class CountedVfs
     /// <param name="disk">The file's account.</param>
     /// <param name="forWrites">Whether the connection executes log entries. Then it has the <see cref="EntryTimeVfs"/>'s clock.</param>
     /// <param name="syncsEarly">Whether database files are synced while they grow, so that they never delay a sync of the Raft log.</param>
-    public static string NameOf(Sqlite3 sqlite, DiskAccount disk, bool forWrites = false, bool syncsEarly = true) =>
+    /// <param name="isReadOnly">Whether the database's file is opened read-only, although SQLite takes it for writable.</param>
+    public static string NameOf(
+        Sqlite3 sqlite,
+        DiskAccount disk,
+        bool forWrites = false,
+        bool syncsEarly = true,
+        bool isReadOnly = false
+    ) =>
         _names
-            .GetOrAdd((sqlite, disk, forWrites, syncsEarly), key => new(() => Register(key.Item1, key.Item2, key.Item3, key.Item4)))
+            .GetOrAdd((sqlite, disk, forWrites, syncsEarly, isReadOnly), _ =>
+                new(() => Register(sqlite, disk, forWrites, syncsEarly, isReadOnly))
+            )
             .Value;
 
     /// <summary>Why the calling thread's last SQLite call ran out of disk space; null if it failed for another reason.</summary>
@@ -110,7 +119,7 @@ internal static unsafe class CountedVfs
         return (*file)->Own.Truncate(file, bytes);
     }
 
-    private static string Register(Sqlite3 sqlite, DiskAccount disk, bool forWrites, bool syncsEarly)
+    private static string Register(Sqlite3 sqlite, DiskAccount disk, bool forWrites, bool syncsEarly, bool isReadOnly)
     {
         var name = $"{NodeFiles.VfsPrefix}{Interlocked.Increment(ref _count)}";
         var original = sqlite.sqlite3_vfs_find(null);
@@ -123,6 +132,8 @@ internal static unsafe class CountedVfs
             DiskHandle = GCHandle.ToIntPtr(GCHandle.Alloc(disk)),
             DatabaseOf = sqlite.sqlite3_database_file_object,
             IsForWrites = forWrites,
+            IsReadOnly = isReadOnly,
+            WritesPagesFirst = sqlite.sqlite3_libversion_number() >= 3_055_000,
 
             // Other connections write copies, such as backups. The connections of the tools do not share their disk with a log.
             UnsyncedBytesMax =
@@ -150,6 +161,8 @@ internal static unsafe class CountedVfs
     {
         var open = (delegate* unmanaged<Sqlite3.Vfs*, byte*, FileState**, int, int*, int>)vfs->Original->Open;
         var temporaryName = name == null ? NameTemporaryFile(vfs->Disk) : null;
+        var hidesReadOnly = vfs->IsReadOnly && name != null && (flags & OpenMainDatabase) != 0;
+        flags = hidesReadOnly ? (flags & ~Sqlite3.OpenReadWrite) | Sqlite3.OpenReadOnly : flags;
         int code;
         do
         {
@@ -160,6 +173,11 @@ internal static unsafe class CountedVfs
         {
             NativeMemory.Free(temporaryName);
             return code;
+        }
+
+        if (hidesReadOnly && outFlags != null)
+        {
+            *outFlags = (*outFlags & ~Sqlite3.OpenReadOnly) | Sqlite3.OpenReadWrite;
         }
 
         var meter =
@@ -190,7 +208,7 @@ internal static unsafe class CountedVfs
         state->Own.DeviceCharacteristics = &DeviceCharacteristics;
         state->Own.Close = &Close;
         state->Own.Read = &Read;
-        state->Own.Write = &Write;
+        state->Own.Write = state->IsWal && vfs->WritesPagesFirst ? &WritePageFirst : &Write;
         state->Own.Truncate = &Truncate;
         state->Own.Sync = &Sync;
         state->Own.MapShared = original->Version > 1 && original->MapShared != null ? &MapShared : null;
@@ -346,9 +364,10 @@ internal static unsafe class CountedVfs
 
         if (state->IsWal && state->LastFrame.Offset != offset)
         {
-            // A transaction overwrites a page that it has written before, and leaves the header of that frame in place.
+            // A transaction overwrites a page that it has written before, and leaves the header of that frame in place. If there is no
+            // header yet, it follows, and the page is then written again.
             var stored = stackalloc byte[sizeof(uint)];
-            if (state->Original->Read(file, stored, sizeof(uint), offset - FrameHeaderBytes) is var code and not Sqlite3.Ok)
+            if (state->Original->Read(file, stored, sizeof(uint), offset - FrameHeaderBytes) is var code and not (Sqlite3.Ok or ShortRead))
             {
                 return code;
             }
@@ -366,8 +385,33 @@ internal static unsafe class CountedVfs
         return (*file)->Original->Write(file, buffer, count, offset);
     }
 
+    /// <summary>
+    /// The checksum and the disk account both need the number of a page in the write-ahead log, which only the header of its frame
+    /// contains. SQLite 3.55 writes that header directly after the page, so this method restores the order of earlier versions.
+    /// </summary>
     [UnmanagedCallersOnly]
-    private static int Write(FileState** file, void* buffer, int count, long offset)
+    private static int WritePageFirst(FileState** file, void* buffer, int count, long offset)
+    {
+        const int PageBytesMin = 512;
+        var state = *file;
+        var page = state->UnlabeledPage;
+        state->UnlabeledPage = default;
+        if (count >= PageBytesMin)
+        {
+            // Beyond the newest frame, a header always follows. Before it, SQLite may only be replacing the page of an existing frame.
+            state->UnlabeledPage = ((nint)buffer, count, offset);
+            return offset > state->NewestHeaderEnd ? Sqlite3.Ok : WriteNow(file, buffer, count, offset);
+        }
+
+        state->NewestHeaderEnd = offset + count;
+        var code = WriteNow(file, buffer, count, offset);
+        return code == Sqlite3.Ok && page.Offset == offset + count ? WriteNow(file, (void*)page.Buffer, page.Count, page.Offset) : code;
+    }
+
+    [UnmanagedCallersOnly]
+    private static int Write(FileState** file, void* buffer, int count, long offset) => WriteNow(file, buffer, count, offset);
+
+    private static int WriteNow(FileState** file, void* buffer, int count, long offset)
     {
         var state = *file;
         if (state->IsWal && state->Database->HadWrongChecksum)
@@ -497,6 +541,8 @@ internal static unsafe class CountedVfs
         public nint DiskHandle;
         public delegate* unmanaged<byte*, nint> DatabaseOf;
         public bool IsForWrites;
+        public bool IsReadOnly;
+        public bool WritesPagesFirst;
         public long UnsyncedBytesMax;
 
         public readonly DiskAccount Disk => (DiskAccount)GCHandle.FromIntPtr(DiskHandle).Target!;
@@ -530,6 +576,10 @@ internal static unsafe class CountedVfs
 
         /// <summary>In a write-ahead log: the number and position of the page in the frame that was written last.</summary>
         public (uint Page, long Offset) LastFrame;
+
+        /// <summary>For <see cref="WritePageFirst"/>: the page of the previous call, and the end of the last header.</summary>
+        public (nint Buffer, int Count, long Offset) UnlabeledPage;
+        public long NewestHeaderEnd;
 
         /// <summary>Null unless it is a database that can be written, or the write-ahead log of one.</summary>
         public readonly WalMeter? Meter => MeterHandle == 0 ? null : (WalMeter?)GCHandle.FromIntPtr(MeterHandle).Target;

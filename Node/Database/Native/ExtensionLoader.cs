@@ -5,7 +5,7 @@ using System.Runtime.InteropServices;
 namespace DistDb.Node.Database.Native;
 
 /// <summary>
-/// Loads extensions, and replaces some of the functions that SQLite gives them. In the bundled SQLite, they get allocation functions that
+/// Loads extensions, and replaces some of the functions that SQLite gives them. They get allocation functions that
 /// <see cref="StatementLimits"/> never refuses. Unlike SQLite, extensions do not always survive a failed allocation. Their memory still
 /// counts, so the statement fails soon afterwards.
 /// </summary>
@@ -20,13 +20,17 @@ internal static unsafe class ExtensionLoader
 
     private static readonly ConcurrentDictionary<string, nint> _entryPoints = [];
 
-    // The function table of each library. The delegate is kept alive, because the table points to it.
-    private static readonly ConcurrentDictionary<Sqlite3, Lazy<(nint Table, BlobWrite Write)>> _functions = [];
+    // The function table of each library. The delegates are kept alive, because the table points to them.
+    private static readonly ConcurrentDictionary<Sqlite3, Lazy<(nint Table, Delegate[] Replacements)>> _functions = [];
 
     [ThreadStatic]
     private static nint* _original;
 
     private delegate int BlobWrite(nint blob, byte* bytes, int count, int offset);
+    private delegate nint Allocate(int bytes);
+    private delegate nint Allocate64(ulong bytes);
+    private delegate nint Reallocate(nint block, int bytes);
+    private delegate nint Reallocate64(nint block, ulong bytes);
 
     /// <summary>
     /// While an extension calls <c>sqlite3_blob_write</c> on this thread, a hash of the bytes and their offset; otherwise 0. SQLite's hook
@@ -61,7 +65,7 @@ internal static unsafe class ExtensionLoader
             : NativeLibrary.GetExport(library, $"sqlite3_{string.Concat(name.Where(char.IsAsciiLetterOrDigit))}_init");
     }
 
-    private static (nint Table, BlobWrite Write) CopyFunctions(Sqlite3 sqlite)
+    private static (nint Table, Delegate[] Replacements) CopyFunctions(Sqlite3 sqlite)
     {
         // SQLite passes its function table only to extensions, so register a dummy extension to receive it.
         _ = sqlite.sqlite3_auto_extension(&Receive);
@@ -81,16 +85,22 @@ internal static unsafe class ExtensionLoader
             BlobWriteHash = 0;
             return code;
         };
-        copy[125] = Marshal.GetFunctionPointerForDelegate(write);
-        if (sqlite == SqliteLibrary.Bundled.Api)
-        {
-            copy[68] = (nint)(delegate* unmanaged<int, nint>)&Allocate;
-            copy[76] = (nint)(delegate* unmanaged<nint, int, nint>)&Reallocate;
-            copy[197] = (nint)(delegate* unmanaged<ulong, nint>)&Allocate64;
-            copy[199] = (nint)(delegate* unmanaged<nint, ulong, nint>)&Reallocate64;
-        }
+        Delegate[] replacements =
+        [
+            Replace(125, write),
+            Replace<Allocate>(68, bytes => Grant(sqlite, 0, (ulong)Math.Max(0, bytes))),
+            Replace<Reallocate>(76, (block, bytes) => Grant(sqlite, block, (ulong)Math.Max(0, bytes))),
+            Replace<Allocate64>(197, bytes => Grant(sqlite, 0, bytes)),
+            Replace<Reallocate64>(199, (block, bytes) => Grant(sqlite, block, bytes)),
+        ];
+        return ((nint)copy, replacements);
 
-        return ((nint)copy, write);
+        T Replace<T>(int position, T function)
+            where T : Delegate
+        {
+            copy[position] = Marshal.GetFunctionPointerForDelegate(function);
+            return function;
+        }
     }
 
     [UnmanagedCallersOnly]
@@ -100,23 +110,11 @@ internal static unsafe class ExtensionLoader
         return Sqlite3.Ok;
     }
 
-    [UnmanagedCallersOnly]
-    private static nint Allocate(int bytes) => Grant(0, (ulong)Math.Max(0, bytes));
-
-    [UnmanagedCallersOnly]
-    private static nint Allocate64(ulong bytes) => Grant(0, bytes);
-
-    [UnmanagedCallersOnly]
-    private static nint Reallocate(nint block, int bytes) => Grant(block, (ulong)Math.Max(0, bytes));
-
-    [UnmanagedCallersOnly]
-    private static nint Reallocate64(nint block, ulong bytes) => Grant(block, bytes);
-
-    private static nint Grant(nint block, ulong bytes)
+    private static nint Grant(Sqlite3 sqlite, nint block, ulong bytes)
     {
         var limits = StatementLimits.Current;
         limits?.GrantsAll = true;
-        var granted = SqliteLibrary.Bundled.Api.sqlite3_realloc64(block, bytes);
+        var granted = sqlite.sqlite3_realloc64(block, bytes);
         limits?.GrantsAll = false;
         return granted;
     }

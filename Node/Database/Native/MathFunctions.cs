@@ -68,8 +68,10 @@ internal static unsafe class MathFunctions
 
     private static void LogToBase(Sqlite3 sqlite, nint context, int count, nint* values)
     {
-        // Like SQLite, this accepts only bases above 1, and converts any second argument to a number.
-        if (NumberOf(sqlite, values[0]) is > 1 and { } @base && sqlite.sqlite3_value_double(values[1]) is > 0 and var x)
+        // SQLite 3.53 accepts only bases above 1, and converts any second argument to a number.
+        var isOld = sqlite.sqlite3_libversion_number() < 3_054_000;
+        var argument = isOld ? sqlite.sqlite3_value_double(values[1]) : NumberOf(sqlite, values[1]);
+        if (NumberOf(sqlite, values[0]) is > 0 and not 1 and { } @base && (@base > 1 || !isOld) && argument is > 0 and { } x)
         {
             sqlite.sqlite3_result_double(context, Exponentials.Log(@base, x));
         }

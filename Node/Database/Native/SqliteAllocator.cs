@@ -11,23 +11,33 @@ internal static unsafe class SqliteAllocator
     private const int ConfigSetAllocator = 4;
     private const int ConfigGetAllocator = 5;
 
+    private static readonly Lock _lock = new();
+
+    // The allocator of the first library serves all of them. It has no state, and only calls that of the C library.
     private static Methods _original;
 
-    /// <summary>Whether the limits of memory and stack are enforced. False if the application had already used the same library.</summary>
-    public static bool IsInstalled { get; private set; }
-
-    /// <summary>Installs the allocator in a library that has not been used yet. Only one library of a process can have it.</summary>
-    public static void Install(Sqlite3 sqlite)
+    /// <summary>Installs the allocator in a library. Returns false if the library has been used already.</summary>
+    public static bool Install(Sqlite3 sqlite)
     {
         Methods methods;
-        if (sqlite.Configure(ConfigGetAllocator, (nint)(&methods)) == Sqlite3.Ok)
+        if (sqlite.Configure(ConfigGetAllocator, (nint)(&methods)) != Sqlite3.Ok)
         {
-            _original = methods;
-            methods.Allocate = &Allocate;
-            methods.Free = &Free;
-            methods.Reallocate = &Reallocate;
-            IsInstalled = sqlite.Configure(ConfigSetAllocator, (nint)(&methods)) == Sqlite3.Ok;
+            return false;
         }
+
+        lock (_lock)
+        {
+            if (_original.Allocate == null)
+            {
+                _original = methods;
+            }
+        }
+
+        methods = _original;
+        methods.Allocate = &Allocate;
+        methods.Free = &Free;
+        methods.Reallocate = &Reallocate;
+        return sqlite.Configure(ConfigSetAllocator, (nint)(&methods)) == Sqlite3.Ok;
     }
 
     [UnmanagedCallersOnly]

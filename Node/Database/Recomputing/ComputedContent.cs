@@ -15,23 +15,30 @@ internal sealed class ComputedContent(Connection connection)
     /// <summary>Selects the generated columns of a table.</summary>
     public const string FindGeneratedColumns = "SELECT name FROM temp.pragma_table_xinfo(?1) WHERE hidden IN (2, 3)";
 
+    // The last condition is for a number like 0.00 as the default of a text. Rows that are older than their column do not store it, and
+    // versions of SQLite differ in the text that they make of it.
     private const string FindIndexes = """
         SELECT i.name FROM temp.pragma_index_list(?1) AS i
         WHERE i.partial OR EXISTS (
             SELECT 1 FROM temp.pragma_index_xinfo(i.name) AS c LEFT JOIN temp.pragma_table_xinfo(?1) AS g ON g.cid = c.cid
-            WHERE c.cid = -2 OR g.hidden IN (2, 3))
+            WHERE c.cid = -2 OR g.hidden IN (2, 3)
+                OR (g.dflt_value GLOB '[-+.0-9]*' AND (g.type LIKE '%CHAR%' OR g.type LIKE '%CLOB%' OR g.type LIKE '%TEXT%')))
         """;
 
     private const string FindStoredColumns = "SELECT name FROM temp.pragma_table_xinfo(?1) WHERE hidden = 3";
+
+    /// <summary>Versions differ in what counts towards an expression's depth, but no shorter definition has 1,000 levels.</summary>
+    private const int ShallowLengthMax = 1000;
 
     private readonly List<SchemaObject> _schema = SchemaObject.ReadAll(connection);
     private readonly SchemaCompiler _compiler = new(connection);
 
     private IEnumerable<SchemaObject> Tables => _schema.Where(o => o is { Type: "table", IsVirtual: false });
 
-    /// <summary>Whether <see cref="Recompute"/> could find violations.</summary>
+    /// <summary>Whether <see cref="Recompute"/> could find violations, or another version could refuse the schema.</summary>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
-    public bool CanHaveViolations() => HasExpressions() || Tables.Any(t => ViolationFinder.ChecksOf(t).Any());
+    public bool CanHaveViolations() =>
+        HasExpressions() || Tables.Any(t => ViolationFinder.ChecksOf(t).Any()) || _schema.Exists(o => o.Sql?.Length > ShallowLengthMax);
 
     /// <summary>Whether there are generated columns, or indexes with expressions.</summary>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>

@@ -82,9 +82,9 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
 
     /// <summary>Must be called before a statement is compiled.</summary>
     /// <param name="maySetPragma">See <see cref="StatementContext.MaySetPragma"/>.</param>
-    public void BeginPrepare(bool maySetPragma)
+    public void BeginPrepare(string sql, bool maySetPragma)
     {
-        _context = new(maySetPragma, IsAlterTable: false);
+        _context = new(maySetPragma, IsAlterTable: false, sql);
         _preparing = true;
         _schema = _temporary = _rows = _statistics = _asked = _selects = _hasUpdatedSchema = MayHaveOpenedVirtualTable = false;
         _schemaSummary = _rowSummary = null;
@@ -223,7 +223,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
                 );
 
             case AuthorizerAction.Function:
-                return forWrites && extensions.IsUnstable(Text(second))
+                return forWrites && extensions.IsUnstable(Text(second)) && (isIndirect || _context.MayCall(Text(second)))
                     ? Refuse(
                         $"{Text(second)}() is not available in writes: the extension does not declare it as deterministic, so replicas "
                             + "could differ. Query it first, and send the value as a parameter."
@@ -403,8 +403,8 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
 
     private int DecidePragma(ReadOnlySpan<byte> pragma, ReadOnlySpan<byte> argument, bool hasArgument)
     {
-        // Full-text search and R-Trees use these two themselves.
-        if (!hasArgument && (Is(pragma, "data_version"u8) || Is(pragma, "page_size"u8)))
+        // Full-text search and R-Trees use these three themselves.
+        if (!hasArgument && (Is(pragma, "data_version"u8) || Is(pragma, "page_size"u8) || Is(pragma, "encoding"u8)))
         {
             if (_preparing)
             {
@@ -479,7 +479,8 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             || Is(function, "total_changes"u8)
             || OwnStateFunctions.Contains(Text(function))
             || MathFunctions.Contains(Text(function))
-        );
+        )
+        && _context.MayCall(Text(function));
 
     private static string NameOf(AuthorizerAction action) =>
         action switch

@@ -62,6 +62,11 @@ internal static partial class SqlAdvice
                 "Triggers on the shadow tables of virtual tables are not available: writes to the virtual table could fail.",
                 failure.SqliteCode
             ),
+            var detail when ShadowIndex().IsMatch(detail) => new(
+                FailureCode.Forbidden,
+                "Indexes on the shadow tables of virtual tables are not available: writes to the virtual table could fail.",
+                failure.SqliteCode
+            ),
             _ => failure,
         };
 
@@ -116,6 +121,9 @@ internal static partial class SqlAdvice
 
     [GeneratedRegex(@"^no such table: (?!(main|temp)\.)[a-z0-9_-]+\.", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
     private static partial Regex QualifiedTable();
+
+    [GeneratedRegex("^table (?!sqlite_).* may not be indexed$")]
+    private static partial Regex ShadowIndex();
 
     [GeneratedRegex("^unknown database ")]
     private static partial Regex UnknownDatabase();

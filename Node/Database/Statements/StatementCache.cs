@@ -233,7 +233,7 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
         fixed (byte* text = bytes)
         {
             authorizer.Bypass = false;
-            authorizer.BeginPrepare(maySetPragma);
+            authorizer.BeginPrepare(sql, maySetPragma);
             connection.Limit.Arm();
             var code = connection.Sqlite.Prepare(
                 connection.Handle,

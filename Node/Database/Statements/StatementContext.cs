@@ -1,3 +1,5 @@
+using DistDb.Data.Core;
+
 namespace DistDb.Node.Database.Statements;
 
 /// <summary>
@@ -6,4 +8,28 @@ namespace DistDb.Node.Database.Statements;
 /// </summary>
 /// <param name="MaySetPragma">Whether it is a PRAGMA that sets a value which is already in effect.</param>
 /// <param name="IsAlterTable">Whether it is <c>ALTER TABLE</c>, for which SQLite runs checks of its own.</param>
-internal readonly record struct StatementContext(bool MaySetPragma, bool IsAlterTable);
+/// <param name="Sql">Its text, or null if it is unknown.</param>
+internal readonly record struct StatementContext(bool MaySetPragma, bool IsAlterTable, string? Sql)
+{
+    /// <summary>
+    /// Whether the statement itself may call a function. SQLite also reports the functions in the default of each column that a statement
+    /// defines or reads, although it does not call them then.
+    /// </summary>
+    public bool MayCall(string function)
+    {
+        var tokens = new SqlTokens(Sql ?? function);
+        while (!tokens.AtEnd)
+        {
+            if (tokens.TakeKeyword("DEFAULT") && tokens.Current is (SqlTokenKind.Symbol, "("))
+            {
+                _ = tokens.TakeList();
+            }
+            else if (tokens.Take().Text.Equals(function, StringComparison.OrdinalIgnoreCase))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+}

@@ -74,6 +74,7 @@ check_libraries() { # folder
   for system in "${systems[@]}"; do
     read -r name _ library format <<<"$system"
     check_format "$1/runtimes/$name/native/$library" "$format"
+    check_format "$1/runtimes/$name/native/${library/./_previous.}" "$format"
   done
 }
 
@@ -95,8 +96,9 @@ for system in "${systems[@]}"; do
   grep -qaF console/index.html "$folder/$program" || fail "the program for $name has no web console."
   # The native executable contains SQLite.
   if [[ $name != "$runtime" ]]; then
-    expected+=("$library")
+    expected+=("$library" "${library/./_previous.}")
     check_format "$folder/$library" "$format"
+    check_format "$folder/${library/./_previous.}" "$format"
   fi
   [[ $(LC_ALL=C ls "$folder") = "$(printf '%s\n' "${expected[@]}")" ]] || fail "the archive for $name contains: $(ls "$folder")"
 done

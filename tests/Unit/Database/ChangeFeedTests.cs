@@ -396,7 +396,7 @@ public sealed class ChangeFeedTests : IDisposable
     [InlineData("TEXT NOT NULL DEFAULT 'open'", "", "'open'")]
     [InlineData("TEXT DEFAULT open", "WITHOUT ROWID", "'open'")]
     [InlineData("DEFAULT \"open\"", "", "'open'")]
-    [InlineData("TEXT DEFAULT 1.50", "", "'1.50'")]
+    [InlineData("TEXT DEFAULT 1.50", "", "'1.5'")]
     [InlineData("REAL DEFAULT -2", "", "-2.0")]
     [InlineData("DEFAULT true", "", "1")]
     [InlineData("ANY DEFAULT '7'", "", "7")]

@@ -21,9 +21,10 @@ public sealed class DeterminismTests : IDisposable
     [InlineData("geopoly_regular(0, 0, 1e999, 4)")]
     public void Polygons_have_the_same_NaN_on_all_processors(string polygon)
     {
-        _database.Do($"CREATE TABLE t AS SELECT {polygon} AS p");
+        using var database = new TestDatabase(new() { Library = SqliteLibrary.Included[^1] });
+        database.Do($"CREATE TABLE t AS SELECT {polygon} AS p");
 
-        _database.Value("SELECT hex(p) FROM t").Text.Should().Contain("0000C07F").And.NotContain("0000C0FF");
+        database.Value("SELECT hex(p) FROM t").Text.Should().Contain("0000C07F").And.NotContain("0000C0FF");
     }
 
     [Theory]

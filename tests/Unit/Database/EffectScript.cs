@@ -3,6 +3,7 @@ using System.IO.Hashing;
 using System.Text;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
+using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Writes;
 using DistDb.Tests.Support;
@@ -25,17 +26,22 @@ internal sealed class EffectScript : IDisposable
     private const string EffectPrefix = "    => ";
     private const string FurtherPrefix = "  and: ";
 
-    private readonly TestDatabase _leader = new() { ChangesBytesMax = 1 << 20 };
-    private readonly TestDatabase _follower = new();
+    private readonly TestDatabase _leader;
+    private readonly TestDatabase _follower;
     private readonly int _protocol;
     private LeaderEntry? _entry;
     private TransactionJournal? _transaction;
     private SessionCounters? _counters;
 
-    private EffectScript(int protocol) => _protocol = protocol;
+    private EffectScript(int protocol, SqliteLibrary library)
+    {
+        _protocol = protocol;
+        _leader = new(new() { Library = library }) { ChangesBytesMax = 1 << 20 };
+        _follower = new(new() { Library = library });
+    }
 
     /// <summary>Returns the lines of a script with the effects that its commands have now.</summary>
-    public static List<string> Run(IEnumerable<string> script)
+    public static List<string> Run(IEnumerable<string> script, SqliteLibrary library)
     {
         Queue<string> lines = new(script.Where(line => !line.StartsWith(EffectPrefix, StringComparison.Ordinal)));
         List<string> output = [];
@@ -62,7 +68,7 @@ internal sealed class EffectScript : IDisposable
                 if (words is ["case", var protocol])
                 {
                     current?.Dispose();
-                    current = new(int.Parse(protocol, CultureInfo.InvariantCulture));
+                    current = new(int.Parse(protocol, CultureInfo.InvariantCulture), library);
                 }
                 else if (current!.Execute(words[0], words[1..], [.. statements.Select(sql => TestDatabase.Sql(sql))]) is { } effect)
                 {

@@ -88,6 +88,7 @@ public sealed class ImportedFileTests : IDisposable
         "*reserved rowid*"
     )]
     [InlineData("CREATE VIRTUAL TABLE f USING fts5(a); INSERT INTO f(rowid, a) VALUES (9223372036854775807, 'a')", "*reserved rowid*")]
+    [InlineData("CREATE TABLE t(a DEFAULT (load_extension('x')))", "*table \"t\"*load_extension()*")]
     [InlineData("CREATE VIEW _distdb_view AS SELECT 1", "*reserved*")]
     [InlineData("CREATE TABLE t(a); CREATE VIEW v AS SELECT a REGEXP 'x' FROM t", "*view \"v\" is not supported*regexp()*")]
     [InlineData(
@@ -139,7 +140,6 @@ public sealed class ImportedFileTests : IDisposable
     [InlineData("CREATE TABLE c(p REFERENCES gone)", "*table \"c\" refers to the table \"gone\", which does not exist*")]
     [InlineData("CREATE TABLE t(id DEFAULT (uuid4()))", "*default of the column \"id\" of the table \"t\" fails*uuid4*")]
     [InlineData("CREATE TABLE t(a DEFAULT (sqlite_version()))", "*default of the column \"a\"*not available in writes*")]
-    [InlineData("CREATE TABLE t(a DEFAULT (load_extension('x')))", "*default of the column \"a\"*")]
     [InlineData("CREATE TABLE t(a DEFAULT (datetime('now', 'localtime')))", "The table \"t\" uses 'localtime'*")]
     [InlineData("CREATE TABLE t(v F64_BLOB(2))", "*column \"v\" of the table \"t\"*F64_BLOB(2)*vector32*")]
     [InlineData("CREATE TABLE t(v float1bit (8))", "*column \"v\"*vector32*")]

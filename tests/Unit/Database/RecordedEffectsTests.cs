@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Unit.Database;
@@ -11,6 +12,9 @@ namespace DistDb.Tests.Unit.Database;
 /// </summary>
 public sealed class RecordedEffectsTests
 {
+    /// <summary>A log names its SQLite, so each version may have other effects. This line follows where the current one differs.</summary>
+    private const string CurrentPrefix = "    SQLite 3.55 ";
+
     private static readonly string _folder = Repository.Fixture("effects");
 
     public static TheoryData<string> Scripts => [.. Directory.GetFiles(_folder).Select(path => Path.GetFileName(path)).Order()];
@@ -22,7 +26,12 @@ public sealed class RecordedEffectsTests
         var path = Path.Combine(_folder, script);
         var recorded = File.ReadAllLines(path);
 
-        var actual = EffectScript.Run(recorded);
+        var commands = recorded.Where(line => !line.StartsWith(CurrentPrefix, StringComparison.Ordinal)).ToList();
+        var actual = EffectScript
+            .Run(commands, SqliteLibrary.Included[1])
+            .Zip(EffectScript.Run(commands, SqliteLibrary.Bundled))
+            .SelectMany(lines => lines.First == lines.Second ? [lines.First] : (string[])[lines.First, CurrentPrefix + lines.Second.Trim()])
+            .ToList();
 
         if (Environment.GetEnvironmentVariable("RECORD_EFFECTS") == "1")
         {

@@ -169,7 +169,7 @@ public sealed class VectorTests : IDisposable
     public void Search_works_in_writes_and_for_each_row_and_after_renaming()
     {
         _database.Do(Table, Index, Rows, "DELETE FROM t WHERE id IN (SELECT id FROM vector_top_k('i', '[1,0]', 1))");
-        _database.Do("ALTER TABLE t RENAME v TO \"new v\"", "ALTER TABLE t RENAME TO u", "ALTER TABLE u ADD rowid", "VACUUM");
+        _database.Do("ALTER TABLE t RENAME v TO \"new v\"", "ALTER TABLE t RENAME TO u", "ALTER TABLE u ADD note", "VACUUM");
 
         List("SELECT n.id FROM vector_top_k('i', u.\"new v\", 2) AS n JOIN u WHERE u.id IN (1, 6)").Should().Be("1,2,6,2");
         _database.Fail("UPDATE u SET \"new v\" = '[1]'").Detail.Should().Contain("1 != 2");

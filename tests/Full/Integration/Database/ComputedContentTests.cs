@@ -196,13 +196,13 @@ public sealed class ComputedContentTests : IDisposable
         _warnings.Should().ContainSingle().Which.Should().Match("*column \"due\" of the table \"t\"*(rowid = 2)*");
     }
 
-    /// <summary>Fills the table t, and replaces '+18 days' by a modifier that only SQLite 3.54 knows, with the same results.</summary>
+    /// <summary>Fills the table t, and replaces '+18 days' by a modifier that only a later SQLite might know, with the same results.</summary>
     private void WriteWithNewerSqlite(string table)
     {
         using var connection = Connection.OpenWriter(File);
         connection.RunInternal(table);
         connection.RunInternal("INSERT INTO t VALUES (8, NULL), (7, '2026-02-10'), (9, NULL)");
-        connection.EditSchema("UPDATE sqlite_master SET sql = replace(sql, '+18 days', 'end of month')");
+        connection.EditSchema("UPDATE sqlite_master SET sql = replace(sql, '+18 days', 'end of term')");
     }
 
     private Failure? Import(params string[] statements)
