@@ -93,7 +93,7 @@ internal sealed class RaftLog(ILogStore store, Membership initial)
     }
 
     /// <summary>Whether a log with this last entry is at least as up to date as this one (Raft §5.4.1).</summary>
-    public bool IsUpToDate(LogIndex lastIndex, Term lastTerm) => lastTerm > LastTerm || (lastTerm == LastTerm && lastIndex >= LastIndex);
+    public bool IsUpToDate(LogIndex lastIndex, Term lastTerm) => new LogPosition(lastTerm, lastIndex).IsAtLeast(new(LastTerm, LastIndex));
 
     /// <summary>
     /// The last position at or before <paramref name="index"/> whose term is at most <paramref name="term"/>. No later entry can match a

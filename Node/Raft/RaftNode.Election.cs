@@ -10,7 +10,10 @@ internal sealed partial class RaftNode
     private Term _wantedTerm;
 
     // A node does not start elections if it is not a voter in its newest configuration, or has lost its earlier promises.
-    private bool MayCampaign => Membership.IsVoter(Id) && MayVote;
+    private bool MayCampaign => Membership.IsVoter(Id) && MayVoteFor(_log.LastIndex, _log.LastTerm);
+
+    private bool MayVoteFor(LogIndex lastIndex, Term lastTerm) =>
+        MayVote && _log.IsUpToDate(lastIndex, lastTerm) && new LogPosition(lastTerm, lastIndex).IsAtLeast(_newestKnownLog);
 
     private void StartPreVote()
     {
@@ -61,7 +64,7 @@ internal sealed partial class RaftNode
     {
         // A node that was cut off asks again and again. If it could raise the term when it returns, a healthy leader would have to step
         // down, and all writes would pause. So a node that still hears its leader refuses.
-        var granted = m.Term > Term && !HasActiveLeader && MayVote && _log.IsUpToDate(m.LastLogIndex, m.LastLogTerm);
+        var granted = m.Term > Term && !HasActiveLeader && MayVoteFor(m.LastLogIndex, m.LastLogTerm);
         _messages.Add(new PreVoteResponse(Id, m.From, granted ? m.Term : Term, _logId, granted, CommitIndex, CommitTerm));
     }
 
@@ -79,8 +82,7 @@ internal sealed partial class RaftNode
         // One vote for each term prevents two leaders. The comparison of the logs prevents a leader that lacks an acknowledged write: a
         // majority has that write, and none of them votes for a node whose log is behind its own. A node that has lost its log has
         // forgotten both its vote and its writes, so it must not vote until it has caught up (MayVote).
-        var granted =
-            (VotedFor is null || VotedFor == m.From) && Leader is null && MayVote && _log.IsUpToDate(m.LastLogIndex, m.LastLogTerm);
+        var granted = (VotedFor is null || VotedFor == m.From) && Leader is null && MayVoteFor(m.LastLogIndex, m.LastLogTerm);
         if (granted)
         {
             // Also ends this node's own pre-vote. Its late grants would disturb the election in which this node just voted.

@@ -15,6 +15,19 @@ internal sealed partial class RaftNode
     // A voter that no longer counts, as long as the membership names this log.
     private (NodeId Id, ulong LogId)? _givenUp;
 
+    // After VoteAsIf: this node may once have had a log that ended here.
+    private LogPosition _newestKnownLog;
+    private bool _mayHaveForgotten;
+
+    /// <summary>
+    /// Whether the log may be an older copy, which lacks entries that this node has acknowledged. It then abstains until
+    /// <see cref="VoteAsIf"/>.
+    /// </summary>
+    public bool MayHaveForgotten
+    {
+        init => _mayHaveForgotten = value;
+    }
+
     /// <summary>The current membership: the newest configuration in the log, or the initial one.</summary>
     public Membership Membership { get; private set; }
 
@@ -33,6 +46,11 @@ internal sealed partial class RaftNode
     {
         get
         {
+            if (_mayHaveForgotten)
+            {
+                return false;
+            }
+
             if (_log.Memberships.IsInitial)
             {
                 return !_isVotingSuspended;
@@ -58,6 +76,22 @@ internal sealed partial class RaftNode
         if (Leader is null && Role == Role.Follower)
         {
             ShortenElectionTimer();
+        }
+    }
+
+    /// <summary>
+    /// Lets a node that <see cref="MayHaveForgotten"/> entries vote as if it had the newest log of all voters. Whatever it has acknowledged
+    /// came from another voter's log, so a candidate that passes this comparison has every committed entry that still exists (ADR 8).
+    /// </summary>
+    /// <param name="newest">The end of the most up-to-date log that all other voters have reported since this node started.</param>
+    public void VoteAsIf(LogPosition newest)
+    {
+        CheckNotBusy();
+        (_mayHaveForgotten, _newestKnownLog) = (false, newest);
+        if (newest.Term > Term)
+        {
+            // This node may also have forgotten that term, and would then confirm the entries of a deposed leader.
+            BecomeFollower(newest.Term, null);
         }
     }
 

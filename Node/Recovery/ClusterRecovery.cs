@@ -51,6 +51,7 @@ internal static class ClusterRecovery
         }
 
         new FounderMark(folder).Clear();
+        new CopyMark(folder).Renew();
         var clusterId = Guid.NewGuid();
         var old = summary.OldMembership ?? initialMembership ?? Membership.Empty;
         var self = new Member(folder.Node, IsVoter: true, log.LogId, address);

@@ -31,6 +31,15 @@ internal sealed class NodeAvailability(
     /// <inheritdoc cref="OwnMembership.AwaitsVote"/>
     public bool AwaitsVote => membership.AwaitsVote;
 
+    /// <inheritdoc cref="OwnMembership.IsUnconfirmedCopy"/>
+    public bool IsUnconfirmedCopy => membership.IsUnconfirmedCopy;
+
+    /// <inheritdoc cref="OwnMembership.Wait"/>
+    public string? Wait => membership.Wait;
+
+    /// <summary>The error during a <see cref="Wait"/>, or null.</summary>
+    public Failure? WaitRefusal => Wait is { } wait ? new(FailureCode.NotReady, $"{wait} Nothing was done.") : null;
+
     /// <inheritdoc cref="NodeState.IsStopping"/>
     public bool IsStopping => state.IsStopping;
 
@@ -56,6 +65,7 @@ internal sealed class NodeAvailability(
 
     public Failure? Refusal(string? database) =>
         !health.CanServe(database) ? Unavailable(database)
+        : !IsMember && WaitRefusal is { } waiting ? waiting
         : AwaitsRestore ? Restoring
         : IsMember ? null
         : new(

@@ -36,6 +36,8 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
     private readonly MembershipRequests _memberRequests;
     private readonly MembershipWatch _membership;
     private readonly FormationWatch _formation;
+    private readonly DirectoryCopy _copy;
+    private readonly CopyWatch _copyWatch;
     private readonly PeerMessageRouter _router;
 
     /// <summary>Opens this node's files.</summary>
@@ -73,6 +75,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             {
                 PostponesUpgrade = options.Maintenance.PostponesUpgrade,
             };
+            _copy = new(folder, Log, Directory, transport, logger);
             SnapshotInstallation.Recover(folder, Log);
             new ChecksumUpgrade(folder, databaseOptions.Extensions, time, logger).Run(Log);
             Databases = new(folder.DatabasesPath, databaseOptions with { Library = options.SqliteLibraries[0], Requests = new() });
@@ -94,7 +97,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             Applied.ClusterIdChanged += Raft.SetClusterId;
             Authority = new(Applied, Databases, time);
             Topology = new(cluster.IsReadReplica, Directory, Raft, Applied, transport, Reports);
-            var own = new OwnMembership(cluster, Log, Directory, transport, Raft);
+            var own = new OwnMembership(cluster, Log, Directory, _copy, transport, Raft);
             Availability = new(State, own, Health, options.StartsFromBackup, () => Applied.Rules);
 
             // Requests to the leader
@@ -133,7 +136,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             );
             Verifier = new(Id, options.Maintenance, Databases, Position, local, verifications, runtime, logger);
             Clock = new(Id, Directory, transport, Databases.Time, time);
-            Timelines = new(Applied, Log, Position, Raft, Pending, Timeouts, Clock, runtime, logger);
+            Timelines = new(Applied, _copy, Log, Position, Raft, Pending, Timeouts, Clock, runtime, logger);
             Archiver = options.Log.Archive is { } archive
                 ? new(folder, archive, Log, Databases, FindArchivable, Timelines, runtime, logger)
                 : null;
@@ -344,6 +347,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             _memberRequests = new(Raft, transport, _memberManager, runtime);
             Members = new(Id, folder, founder, Timeouts, _memberRequests, Availability, runtime);
             _formation = new(options, cluster, Log, Directory, own, founder, Raft, transport, time, logger);
+            _copyWatch = new(_copy, Log, Raft, Timelines, options.SearchTime, time, logger);
             _membership = new(Directory, own, Raft, Members, logger);
 
             // Messages
@@ -503,6 +507,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
         _memberRequests.Sweep();
         _memberManager.Sweep();
         _formation.Sweep();
+        _copyWatch.Sweep();
         _membership.Sweep();
         Files.Sweep(Log, Raft, Outbox);
         Receiver.Sweep();
@@ -536,6 +541,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
         Databases?.Dispose();
         Log?.Dispose();
         Outbox?.Dispose();
+        _copy?.Dispose();
         Files?.Dispose();
     }
 
@@ -578,7 +584,10 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             LogIndex.Max(committed, Log.CommitIndex),
             _options.Raft,
             new Random((int)_options.Runtime.NextRandom(int.MaxValue))
-        );
+        )
+        {
+            MayHaveForgotten = _copy.IsUnconfirmed,
+        };
 
     private Task<WriteResult> Submit(Operation operation, Caller caller) =>
         Pending.SubmitAsync(new() { Operation = operation, Caller = caller }, Timeouts.NewDeadline());

@@ -36,8 +36,10 @@ internal sealed record ReplicationOptions
     /// <summary>Maximum number of queued peer messages; more are dropped. Default 65,536.</summary>
     public int InboxMessagesMax { get; init; } = 65_536;
 
-    /// <summary>How long the nodes of a new cluster wait for all of them before a majority is enough. Default 3 s.</summary>
-    public TimeSpan FormationTimeout { get; init; } = TimeSpan.FromSeconds(3);
+    /// <summary>
+    /// How long a node that may not know all members of its cluster waits for them to connect. Default 3 s, because they try every second.
+    /// </summary>
+    public TimeSpan SearchTime { get; init; } = TimeSpan.FromSeconds(3);
 
     /// <summary>The SQLite libraries that this node can use, the newest first. Default: those of the program.</summary>
     public IReadOnlyList<SqliteLibrary> SqliteLibraries { get; init; } = SqliteLibrary.Included;

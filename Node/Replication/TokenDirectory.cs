@@ -35,6 +35,9 @@ internal sealed partial class TokenDirectory(
     /// <summary>Whether the data that this node started with has no tokens.</summary>
     public bool FoundNone => applied.Rules.Tokens is { All.Count: 0 };
 
+    /// <inheritdoc cref="NodeAvailability.WaitRefusal"/>
+    public Failure? WaitRefusal => availability.WaitRefusal;
+
     /// <summary>The time that decides whether a token has expired.</summary>
     public DateTimeOffset Now => time.GetUtcNow();
 

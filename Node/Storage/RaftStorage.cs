@@ -86,6 +86,18 @@ internal sealed class RaftStorage : ILogStore, IDisposable
         }
     }
 
+    /// <summary>The term and index of the last entry, or of the base if there is none. Thread safe.</summary>
+    public LogPosition LastEntry
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return new(TermAt(_contents.LastIndex), _contents.LastIndex);
+            }
+        }
+    }
+
     /// <summary>The newest configuration in the log; null if there is none.</summary>
     public Membership? Membership => MembershipAt(LastIndex);
 

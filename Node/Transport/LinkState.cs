@@ -11,6 +11,9 @@ internal sealed record LinkState(bool IsConnected, string? Problem, TimeSpan? Si
     /// <summary>More than two missed status reports.</summary>
     private static readonly TimeSpan _silenceMax = TimeSpan.FromSeconds(1);
 
+    /// <summary>Whether the last attempt to connect has reached a node of another cluster.</summary>
+    public bool IsOtherCluster { get; init; }
+
     /// <summary>Whether the peer is connected and sends messages. A frozen process stays connected for a few seconds.</summary>
     public bool IsReachable => IsConnected && Silence < _silenceMax;
 }

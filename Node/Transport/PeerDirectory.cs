@@ -190,7 +190,7 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
 
         if (PeerIdentity.Incompatibility(self, identity) is { } reason)
         {
-            throw new PeerRefusedException(reason);
+            throw new PeerRefusedException(reason) { IsOtherCluster = self.IsOfOtherCluster(identity) };
         }
 
         var met = new NodeId(identity.Node);

@@ -220,4 +220,8 @@ internal sealed class PeerHandshake(params IReadOnlyList<byte[]> secrets)
 }
 
 /// <summary>A connection was rejected, by this node or the other. The message is a clause with the reason.</summary>
-internal sealed class PeerRefusedException(string reason) : Exception(reason);
+internal sealed class PeerRefusedException(string reason) : Exception(reason)
+{
+    /// <summary>Whether the other node has proved that it knows the secret, and belongs to another cluster.</summary>
+    public bool IsOtherCluster { get; init; }
+}

@@ -1,5 +1,6 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
+using DistDb.Node.Raft;
 
 namespace DistDb.Node.Transport;
 
@@ -82,6 +83,15 @@ internal sealed record PeerIdentity
     /// <summary>The ids of its cluster's members, as far as it knows.</summary>
     public IReadOnlyList<int> Members { get; init; } = [];
 
+    /// <summary>The ids of the voters among <see cref="Members"/>.</summary>
+    public IReadOnlyList<int> Voters { get; init; } = [];
+
+    /// <summary>The last entry of its log; null if its version does not report that.</summary>
+    public LogPosition? LastEntry { get; init; }
+
+    /// <summary>Whether it runs on a copy of its data directory, which may be outdated.</summary>
+    public bool IsCopy { get; init; }
+
     /// <summary>What this dialer must tell a member that has another cluster now; null if the acceptor is no such node.</summary>
     /// <param name="acceptor">The node that it has reached.</param>
     /// <param name="record">What its membership says about that node; null if it is no member.</param>
@@ -163,7 +173,8 @@ internal sealed record PeerIdentity
             : null;
     }
 
-    private bool IsOfOtherCluster(PeerIdentity other) =>
+    /// <summary>Whether both nodes know their clusters, and these differ.</summary>
+    public bool IsOfOtherCluster(PeerIdentity other) =>
         ClusterId != Guid.Empty && other.ClusterId != Guid.Empty && ClusterId != other.ClusterId;
 
     private static string DescribeExtensions(PeerIdentity node) =>
@@ -193,6 +204,13 @@ internal sealed record PeerIdentity
         writer.WriteBool(PostponesUpgrade);
         writer.WriteBool(ClaimsAcceptor);
         writer.WriteBytes([.. Members.Select(id => checked((byte)id))]);
+        if (LastEntry is { } last)
+        {
+            writer.WriteBytes([.. Voters.Select(id => checked((byte)id))]);
+            writer.WriteBool(IsCopy);
+            writer.WriteSigned(last.Term.Value);
+            writer.WriteSigned(last.Index.Value);
+        }
 
         // New fields go here, where older versions ignore them.
     }
@@ -224,6 +242,9 @@ internal sealed record PeerIdentity
             PostponesUpgrade = !reader.AtEnd && reader.ReadBool(),
             ClaimsAcceptor = !reader.AtEnd && reader.ReadBool(),
             Members = reader.AtEnd ? [] : [.. reader.ReadBytes().ToArray().Select(id => (int)id)],
+            Voters = reader.AtEnd ? [] : [.. reader.ReadBytes().ToArray().Select(id => (int)id)],
+            IsCopy = !reader.AtEnd && reader.ReadBool(),
+            LastEntry = reader.AtEnd ? null : new(new(reader.ReadSigned()), new(reader.ReadSigned())),
             ReadAt = TimeProvider.System.GetTimestamp(),
         };
 }

@@ -30,6 +30,7 @@ internal sealed partial class PeerLink
     private volatile OutgoingConnection? _connection;
     private volatile BulkLink? _bulk;
     private volatile string? _problem;
+    private volatile bool _isOtherCluster;
     private string? _loggedProblem;
 
     // The address has the scheme http, but the node there uses TLS now. The opposite is never accepted: https always requires TLS.
@@ -62,6 +63,9 @@ internal sealed partial class PeerLink
     public bool IsConnected => _connection is not null;
 
     public string? Problem => _problem;
+
+    /// <inheritdoc cref="LinkState.IsOtherCluster"/>
+    public bool IsOtherCluster => _isOtherCluster;
 
     /// <summary>Whether <see cref="End"/> was called.</summary>
     public bool IsEnded => _ending.Task.IsCompleted;
@@ -135,7 +139,7 @@ internal sealed partial class PeerLink
             }
             catch (PeerRefusedException e)
             {
-                ReportProblem(e.Message);
+                ReportProblem(e.Message, e.IsOtherCluster);
             }
             catch (Exception e)
                 when (e is IOException or SocketException or AuthenticationException or InvalidDataException or ObjectDisposedException)
@@ -324,7 +328,7 @@ internal sealed partial class PeerLink
     {
         using var over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var peer = new NodeId(connection.Peer.Node);
-        _problem = null;
+        (_problem, _isOtherCluster) = (null, false);
         _loggedProblem = null;
         var bulk = new BulkLink(_options, token => ConnectBulkAsync(connection.Peer, token), problem => LogBulkProblem(peer, problem));
         _bulk = bulk;
@@ -408,9 +412,9 @@ internal sealed partial class PeerLink
     }
 
     /// <summary>Logs a problem once, not at every attempt.</summary>
-    private void ReportProblem(string problem)
+    private void ReportProblem(string problem, bool isOtherCluster = false)
     {
-        _problem = problem;
+        (_problem, _isOtherCluster) = (problem, isOtherCluster);
         if (_loggedProblem != problem && !IsEnded)
         {
             _loggedProblem = problem;

@@ -58,7 +58,10 @@ internal sealed partial class PeerTransport : BackgroundService, IPeerTransport
     {
         var link = _directory.LinkTo(peer);
         var identity = link?.Identity;
-        return new(identity is not null, link?.Problem, DateTimeOffset.UtcNow - _directory.ContactOf(peer).LastReceivedAt, identity);
+        return new(identity is not null, link?.Problem, DateTimeOffset.UtcNow - _directory.ContactOf(peer).LastReceivedAt, identity)
+        {
+            IsOtherCluster = link?.IsOtherCluster == true,
+        };
     }
 
     public PartCounts PartsOf(NodeId peer) => _directory.ContactOf(peer).Parts;

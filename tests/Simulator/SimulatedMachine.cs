@@ -1,5 +1,6 @@
 using DistDb.Node.Database;
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Members;
 using DistDb.Node.Storage;
 using Microsoft.Extensions.Logging;
 
@@ -131,6 +132,10 @@ internal sealed class SimulatedMachine : IDisposable
             await _starting;
             await process.EndAsync();
             Disk.Synced?.Clear();
+
+            // The node must not notice that its folder is a copy.
+            Array.ForEach(Directory.GetFiles(copy, CopyMark.Pattern), File.Delete);
+            Array.ForEach(Directory.GetFiles(Folder.Path, CopyMark.Pattern), f => File.Move(f, Path.Combine(copy, Path.GetFileName(f))));
             Directory.Delete(Folder.Path, recursive: true);
             Directory.Move(copy, Folder.Path);
             foreach (var (name, content) in synced)

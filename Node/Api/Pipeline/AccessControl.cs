@@ -193,7 +193,7 @@ internal sealed class AccessControl(
 
         if (access is null)
         {
-            return rule.Needed is null ? next(context) : RefuseAsync(context, refusal!);
+            return rule.Needed is null ? next(context) : RefuseAsync(context, Complete(refusal)!);
         }
 
         uses.Add(access.Token);
@@ -213,8 +213,12 @@ internal sealed class AccessControl(
     public (ClientAccess? Access, Failure? Refusal) Authorize(string? shown, TokenRole needed)
     {
         var tokens = directory.Current;
-        return Authorize(ModeOf(tokens), tokens ?? TokenSet.Empty, shown, needed, directory.Now);
+        var (access, refusal) = Authorize(ModeOf(tokens), tokens ?? TokenSet.Empty, shown, needed, directory.Now);
+        return (access, Complete(refusal));
     }
+
+    /// <summary>A node that waits for other nodes has no tokens either, but only its own reason tells the operator what to do.</summary>
+    private Failure? Complete(Failure? refusal) => refusal?.Code == FailureCode.NotReady ? directory.WaitRefusal ?? refusal : refusal;
 
     /// <summary>The client's IP address. IPv4 addresses on an IPv6 socket are converted back.</summary>
     public static string AddressOf(HttpContext context) =>

@@ -79,9 +79,17 @@ internal static class ClusterDiagnosis
     public static IReadOnlyList<Diagnosis> Of(ClusterStatus status)
     {
         NodeStatus[] nodes = [.. status.Nodes.Where(n => n.Reachable).Select(n => n.Status).OfType<NodeStatus>().OrderBy(n => n.Id)];
+        if (nodes.All(n => n.ClusterId is null) && Waiting(nodes).ToList() is [_, ..] waiting)
+        {
+            // There is no cluster yet, and the advice of the other checks would be about one that has lost its majority.
+            return waiting;
+        }
+
         Diagnosis[] common =
         [
             Nodes(status),
+            .. Waiting(nodes),
+            .. OtherCluster(nodes),
             .. NotJoined(status, nodes),
             Majority(status),
             Master(status),
@@ -251,6 +259,26 @@ internal static class ClusterDiagnosis
                 summary.Text,
                 "Start nodes that are down. If a node is not ready, its log and distdb health --url tell you why."
             );
+    }
+
+    private static IEnumerable<Diagnosis> Waiting(NodeStatus[] nodes) =>
+        nodes
+            .Where(n => n.Waiting is not null)
+            .DistinctBy(n => n.Waiting)
+            .Select(n => Diagnosis.Of(ProblemKind.NodeWaiting, $"Node {n.Id} does not vote yet.", n.Waiting!));
+
+    private static IEnumerable<Diagnosis> OtherCluster(NodeStatus[] nodes)
+    {
+        if (nodes.SelectMany(n => n.ForeignNodes ?? []).Distinct().Order().ToList() is [_, ..] ids)
+        {
+            yield return Diagnosis.Of(
+                ProblemKind.OtherCluster,
+                $"Another cluster responds at the address of {string.Join(" and ", ids.Select(id => $"node {id}"))}. Clients that connect "
+                    + "there read and write other data.",
+                "If the address is wrong, correct it. Otherwise choose the cluster to keep, save the writes that only the other one has, "
+                    + "and start each node of the other one once with --rebuild and --join."
+            );
+        }
     }
 
     private static IEnumerable<Diagnosis> NotJoined(ClusterStatus status, NodeStatus[] nodes)

@@ -92,6 +92,12 @@ internal sealed record NodeStatus
     /// <summary>The ids of the nodes that its <c>n</c> includes, but that have not joined the cluster; null if there are none.</summary>
     public IReadOnlyList<int>? AwaitedNodes { get; init; }
 
+    /// <summary>Which nodes it has to meet before it votes, and why; null if there are none.</summary>
+    public string? Waiting { get; init; }
+
+    /// <summary>The members at whose addresses it finds nodes of another cluster; null if there are none.</summary>
+    public IReadOnlyList<int>? ForeignNodes { get; init; }
+
     /// <summary>Whether it waits for the cluster's first data from <c>--restore-from</c>.</summary>
     public bool AwaitsRestore { get; init; }
 

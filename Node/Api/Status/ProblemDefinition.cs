@@ -25,6 +25,8 @@ internal enum ProblemKind
     NodeUnavailable,
     NodeRepairing,
     NodesNotJoined,
+    NodeWaiting,
+    OtherCluster,
     RestoreUnfinished,
     NoMajority,
     MasterDown,
@@ -81,6 +83,8 @@ internal sealed record ProblemDefinition(ProblemKind Kind, string Check, Severit
         new(ProblemKind.NodeUnavailable, "nodes", Critical, "Not all nodes are available", "a-node-is-down"),
         new(ProblemKind.NodeRepairing, "nodes", Error, "A node is repairing or copying databases", "a-database-file-is-damaged"),
         new(ProblemKind.NodesNotJoined, "members", Error, "The cluster has fewer members than intended", "nodes-have-not-joined"),
+        new(ProblemKind.NodeWaiting, "members", Critical, "A node waits for others before it votes", "a-node-waits-for-other-nodes"),
+        new(ProblemKind.OtherCluster, "members", Critical, "A member belongs to another cluster", "there-are-two-clusters"),
         new(
             ProblemKind.RestoreUnfinished,
             "nodes",

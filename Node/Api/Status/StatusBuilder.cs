@@ -94,6 +94,11 @@ internal sealed class StatusBuilder(
                             .Select(a => new AlarmStatus(a.Key, a.Value.Index, a.Value.Reason)),
                     ],
             AwaitedNodes = topology.AwaitedNodes is [_, ..] awaited ? [.. awaited.Select(node => node.Value)] : null,
+            Waiting = view.Wait,
+            ForeignNodes = topology.Peers.Where(peer => topology.ViewOf(peer).Link.IsOtherCluster).Select(peer => peer.Value).ToList()
+                is [_, ..] foreign
+                ? foreign
+                : null,
             AwaitsRestore = view.AwaitsRestore,
             ClusterId = topology.ClusterId == Guid.Empty ? null : topology.ClusterId,
             Timeline = listsDatabases && topology.Timeline is { } timeline ? TimelineStatus.Of(timeline) : null,

@@ -202,6 +202,9 @@ internal sealed class RaftLoop : IDisposable
     /// <summary>Allows a node with a new log to vote; see <see cref="RaftNode.AllowVoting"/>.</summary>
     public void AllowVoting() => Post(new AllowVotingInput());
 
+    /// <summary>Allows a node on a copied directory to vote; see <see cref="RaftNode.VoteAsIf"/>.</summary>
+    public void VoteAsIf(LogPosition newest) => Post(new VoteAsIfInput(newest));
+
     /// <summary>Continues without the other of two voters; see <see cref="RaftNode.GiveUp"/>.</summary>
     public void GiveUp(Member voter) => Post(new GiveUpInput(voter));
 
@@ -508,6 +511,9 @@ internal sealed class RaftLoop : IDisposable
                 _storage.AllowVoting();
                 _core.AllowVoting();
                 break;
+            case VoteAsIfInput { Newest: var newest }:
+                _core.VoteAsIf(newest);
+                break;
             case GiveUpInput { Voter: var lost }:
                 _core.GiveUp(lost.Id, lost.LogId);
                 break;
@@ -740,6 +746,8 @@ internal sealed class RaftLoop : IDisposable
     ) : Input;
 
     private sealed record AllowVotingInput : Input;
+
+    private sealed record VoteAsIfInput(LogPosition Newest) : Input;
 
     private sealed record GiveUpInput(Member Voter) : Input;
 

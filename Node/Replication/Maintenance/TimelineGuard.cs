@@ -3,6 +3,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
+using DistDb.Node.Replication.Members;
 using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Replication.Maintenance;
@@ -10,6 +11,7 @@ namespace DistDb.Node.Replication.Maintenance;
 /// <inheritdoc cref="ITimelineGuard"/>
 internal sealed partial class TimelineGuard(
     AppliedState applied,
+    DirectoryCopy copy,
     ILogStore log,
     ReplicaPosition position,
     RaftLoop raft,
@@ -23,7 +25,7 @@ internal sealed partial class TimelineGuard(
     /// <summary>Short, because callers ask again regularly, and must not be blocked while there is no majority.</summary>
     private static readonly TimeSpan _majorityWaitMax = TimeSpan.FromSeconds(1);
 
-    public Timeline? Current => applied.Timeline;
+    public Timeline? Current => copy.MayBeOtherCluster ? null : applied.Timeline;
 
     public long BaseIndex => log.BaseIndex.Value;
 
@@ -65,10 +67,7 @@ internal sealed partial class TimelineGuard(
     public async Task BranchAsync(Timeline parent, long lastIndex, string evidence, CancellationToken cancellationToken)
     {
         var timeline = parent.BranchAt(runtime.NewGuid(), lastIndex, clock.Read(0), sharesLog: true);
-        var command = new WriteCommand { Operation = new SetTimelineOperation(timeline, parent.Id), Caller = Caller.Node };
-        var result = await pending
-            .SubmitAsync(command, timeouts.NewDeadline(), abandoned: CancellationToken.None)
-            .WaitAsync(cancellationToken);
+        var result = await SubmitAsync(timeline).WaitAsync(cancellationToken);
         if (result is not WriteResult.NotDone { Failure: var failure })
         {
             LogBranched(evidence, timeline.ShortId, parent.ShortId, lastIndex);
@@ -81,6 +80,44 @@ internal sealed partial class TimelineGuard(
             );
         }
     }
+
+    /// <summary>Whether the cluster has yet to leave the timeline that it had at an entry, as far as this node knows.</summary>
+    public bool LacksBranchAt(long index) =>
+        applied.Timeline is not { } timeline
+        || (applied.Rules.Protocol >= ProtocolVersion.Timelines && !(timeline.Branch is { SharesLog: true } b && b.LastIndex >= index));
+
+    /// <summary>
+    /// Tries to begin a new timeline for a cluster that runs on copied directories. The other nodes try too, and only one succeeds, so the
+    /// caller repeats this while the cluster <see cref="LacksBranchAt"/> the entry.
+    /// </summary>
+    /// <param name="lastIndex">The last entry in the copies.</param>
+    public async Task BranchCopyAsync(long lastIndex)
+    {
+        if (applied.Timeline is { } parent && LacksBranchAt(lastIndex))
+        {
+            var timeline = parent.BranchAt(runtime.NewGuid(), lastIndex, clock.Read(0), sharesLog: true);
+            if (await SubmitAsync(timeline) is not WriteResult.NotDone)
+            {
+                LogCopyBranched(timeline.ShortId, parent.ShortId, lastIndex);
+            }
+        }
+    }
+
+    private Task<WriteResult> SubmitAsync(Timeline timeline) =>
+        pending.SubmitAsync(
+            new() { Operation = new SetTimelineOperation(timeline, timeline.Branch!.Parent.Id), Caller = Caller.Node },
+            timeouts.NewDeadline(),
+            abandoned: CancellationToken.None
+        );
+
+    [LoggerMessage(
+        EventId = 497,
+        Level = LogLevel.Warning,
+        Message = "All voters run on copies of their data directories. The cluster continues on the new timeline {Timeline}, which "
+            + "branches from {Parent} after entry {Index}. If the original cluster still runs, give this one its own --backup-to and "
+            + "--archive."
+    )]
+    private partial void LogCopyBranched(string timeline, string parent, long index);
 
     [LoggerMessage(
         EventId = 468,

@@ -1,3 +1,4 @@
+using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Storage;
 using DistDb.Node.Transport;
@@ -5,7 +6,10 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Members;
 
 /// <summary>
-/// Lets a node with a new log vote once <see cref="ClusterBootstrap"/> finds the cluster new, and logs what it waits for.
+/// Decides when a node with a new log may vote, and logs what it waits for. A log is new at the beginning of a cluster, but also if it was
+/// lost. In the second case, the node no longer knows its earlier votes, and another vote could elect a leader that lacks acknowledged
+/// writes. A new cluster therefore begins only if all of its nodes report that they have no history. A majority is not enough, because the
+/// missing node may be the one with the data, and would then continue as a second cluster.
 /// </summary>
 internal sealed partial class FormationWatch(
     ReplicationOptions options,
@@ -20,13 +24,16 @@ internal sealed partial class FormationWatch(
     ILogger logger
 )
 {
-    private readonly ClusterBootstrap _formation = new([.. cluster.Nodes.Where(n => n != directory.Self)], options.FormationTimeout, time)
-    {
-        // No other node can have a secret that was just created.
-        ExpectsMoreNodes = cluster.HasSeeds || (FoundsAlone(cluster, options) && !cluster.HasNewSecret),
-    };
+    /// <summary>Nodes that start together meet sooner, and their logs should not mention the wait.</summary>
+    private const long QuietMs = 1000;
 
+    private readonly long _startedAtMs = time.GetTickMs();
+    private long? _allMetAtMs;
+    private string? _loggedMissing;
     private bool _hasLoggedCluster;
+
+    /// <summary>Whether nodes that joined later may be the only ones with a history. None can have a brand-new secret.</summary>
+    private bool ExpectsMoreNodes => cluster.HasSeeds || (FoundsAlone(cluster, options) && !cluster.HasNewSecret);
 
     /// <summary>Called every few dozen milliseconds.</summary>
     public void Sweep()
@@ -36,6 +43,9 @@ internal sealed partial class FormationWatch(
             return;
         }
 
+        // In this order, because a node that connects between the two calls must not count as met before its history is seen.
+        var missing = own.MissingFounders;
+        var now = time.GetTickMs();
         if (transport.HasMetCluster)
         {
             own.Sweep();
@@ -45,7 +55,16 @@ internal sealed partial class FormationWatch(
                 LogClusterExists();
             }
         }
-        else if (_formation.IsNewCluster(transport.IdentityOf))
+        else if (missing.Count > 0)
+        {
+            var names = string.Join(" and ", missing.Select(Describe));
+            if (now - _startedAtMs >= QuietMs && names != _loggedMissing && storage.LastIndex == LogIndex.Zero)
+            {
+                _loggedMissing = names;
+                LogForming(names);
+            }
+        }
+        else if (!ExpectsMoreNodes || now - (_allMetAtMs ??= now) >= options.SearchTime.TotalMilliseconds)
         {
             if (FoundsAlone(cluster, options))
             {
@@ -54,15 +73,9 @@ internal sealed partial class FormationWatch(
 
             raft.AllowVoting();
         }
-        else if (_formation.TakeWarning() && _formation.Missing(transport.IdentityOf) is { Count: > 0 } missing)
-        {
-            var names = string.Join(
-                " and ",
-                missing.Select(m => directory.AddressOf(m) is { Length: > 0 } at ? $"node {m} at {at}" : $"node {m}")
-            );
-            LogForming(names);
-        }
     }
+
+    private string Describe(NodeId node) => directory.AddressOf(node) is { Length: > 0 } at ? $"node {node} at {at}" : $"node {node}";
 
     /// <summary>Whether an empty data directory is this node's only evidence that its cluster is new.</summary>
     private static bool FoundsAlone(ClusterSettings cluster, ReplicationOptions options) =>
@@ -71,7 +84,7 @@ internal sealed partial class FormationWatch(
     [LoggerMessage(
         EventId = 409,
         Level = LogLevel.Information,
-        Message = "This node's log is new. Waiting for {Missing} to determine whether the cluster is also new."
+        Message = "This node's log is new. Waiting for {Missing}, because a new cluster starts only when all of its nodes are running."
     )]
     private partial void LogForming(string missing);
 

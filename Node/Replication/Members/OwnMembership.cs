@@ -10,6 +10,7 @@ internal sealed class OwnMembership(
     ClusterSettings cluster,
     RaftStorage storage,
     MemberDirectory directory,
+    DirectoryCopy copy,
     IPeerTransport transport,
     RaftLoop raft
 )
@@ -35,8 +36,32 @@ internal sealed class OwnMembership(
     /// <summary>Whether this node asks an existing cluster to add it.</summary>
     public bool IsJoining => !IsMember && (cluster.IsJoining || (storage.IsVotingSuspended && HasFoundCluster));
 
+    /// <inheritdoc cref="DirectoryCopy.IsUnconfirmed"/>
+    public bool IsUnconfirmedCopy => copy.IsUnconfirmed;
+
+    /// <summary>The other nodes of a new cluster that this node has not met. One that asks to join does not count as met.</summary>
+    public IReadOnlyList<NodeId> MissingFounders =>
+        [.. cluster.Nodes.Where(node => node != Self && transport.IdentityOf(node) is not { IsJoining: false })];
+
+    /// <summary>The nodes that this node has to meet before it may vote, as sentences with advice; null if there are none.</summary>
+    public string? Wait =>
+        storage.IsVotingSuspended && storage.LastIndex == LogIndex.Zero && !cluster.IsJoining && !transport.HasMetCluster
+            ? MissingFounders is [_, ..] founders
+                ? $"This node has no data, and is waiting for {Describe(founders)}, because a new cluster starts only when all of its "
+                    + "nodes are running. Start the missing nodes with the same <n>, and without --join. If the cluster exists already, "
+                    + "start a node that has its data."
+                : null
+            : copy.MissingVoters is [_, ..] voters
+                ? $"This node runs on a copy of its data directory, which may lack acknowledged writes, so it does not vote until it has "
+                    + $"met {Describe(voters)}. Start the missing nodes. If that is impossible, and the copy was made after this node last "
+                    + $"ran, delete the files {CopyMark.Pattern} in its directory, and restart it."
+                : null;
+
     /// <summary>The ids of the members.</summary>
     public IReadOnlyList<int> MemberIds => [.. directory.Membership.Members.Select(member => member.Id.Value)];
+
+    /// <summary>The ids of the voters.</summary>
+    public IReadOnlyList<int> VoterIds => [.. directory.Membership.Voters.Select(voter => voter.Value)];
 
     /// <summary>
     /// Whether this node was started with a new log next to an existing cluster, and should join it: it has discovered the cluster, or the
@@ -69,13 +94,18 @@ internal sealed class OwnMembership(
     /// <summary>Explains why there is no majority, as far as this node knows.</summary>
     public string DescribeQuorum()
     {
+        if (raft.Leadership.Leader is null && Wait is { } wait)
+        {
+            return $"no leader could be elected. {wait}";
+        }
+
         if (IsJoining && raft.Leadership.Leader is null)
         {
             return "this node is waiting for the other voters to add it, which requires a majority without this node; check their health.";
         }
 
-        string[] missing = [.. directory.Peers.Where(p => !transport.StateOf(p).IsReachable).Select(p => $"node {p}")];
-        List<string> reasons = missing.Length == 0 ? [] : [$"this node cannot reach {string.Join(" and ", missing)}"];
+        NodeId[] missing = [.. directory.Peers.Where(p => !transport.StateOf(p).IsReachable)];
+        List<string> reasons = missing.Length == 0 ? [] : [$"this node cannot reach {Describe(missing)}"];
         NodeId[] voters = [.. directory.Membership.Voters];
         NodeId[] withoutLog = [.. voters.Where(v => v != Self && HasLostLog(v))];
         reasons.AddRange(withoutLog.Select(v => $"node {v} has lost its log and cannot vote"));
@@ -86,6 +116,8 @@ internal sealed class OwnMembership(
             : " The other voters do not form a majority, so use distdb recover.";
         return reasons.Count == 0 ? $"{cause}, although all nodes can be reached." : $"{cause}; {string.Join("; ", reasons)}.{advice}";
     }
+
+    private static string Describe(IEnumerable<NodeId> nodes) => string.Join(" and ", nodes.Select(node => $"node {node}"));
 
     /// <summary>
     /// Whether a member has connected with a new, empty log, for example after <c>--rebuild</c>. Another log id alone does not prove it:

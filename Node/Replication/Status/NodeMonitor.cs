@@ -29,6 +29,7 @@ internal sealed class NodeMonitor(
             IsMember = replica.Availability.IsMember,
             IsReady = readiness.IsReady,
             AwaitsRestore = readiness.AwaitsRestore,
+            Wait = replica.Availability.Wait,
             Verification = replica.Verifier.Last,
             VerificationProgress = replica.Verifier.Progress,
             Repair = replica.RepairReporter.View,

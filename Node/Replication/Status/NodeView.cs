@@ -19,6 +19,9 @@ internal sealed record NodeView
     /// <inheritdoc cref="NodeReadiness.AwaitsRestore"/>
     public bool AwaitsRestore { get; init; }
 
+    /// <inheritdoc cref="NodeAvailability.Wait"/>
+    public string? Wait { get; init; }
+
     /// <summary>The current term.</summary>
     public required Term Term { get; init; }
 

@@ -28,6 +28,20 @@ public sealed class AbstentionTests
         node.TimeOut().Should().NotBeEmpty();
     }
 
+    // Raft §5.4.1: the node may have acknowledged any entry of the newest log, so that log takes the place of its own in the comparison.
+    [Fact]
+    public void A_copied_log_votes_as_if_it_were_the_newest_one()
+    {
+        var node = new TestNode();
+
+        node.Raft.VoteAsIf(new(new(2), new(5)));
+
+        node.Raft.Term.Should().Be(new Term(2), "a leader of an earlier term must not get its confirmations");
+        node.Tick(1000).Should().BeEmpty("its own log is too old for a leader");
+        node.Ask<RequestVoteResponse>(new RequestVote(A, Me, new(3), new(4), new(2), false)).Granted.Should().BeFalse();
+        node.Ask<RequestVoteResponse>(new RequestVote(A, Me, new(4), new(5), new(2), false)).Granted.Should().BeTrue();
+    }
+
     // Only a voter that is part of every majority has all committed entries.
     [Theory]
     [InlineData(2, 1, MyLog + 1, true)]

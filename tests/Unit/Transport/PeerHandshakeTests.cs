@@ -1,6 +1,7 @@
 using System.Text;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
+using DistDb.Node.Raft;
 using DistDb.Node.Transport;
 using DistDb.Tests.Support;
 
@@ -21,6 +22,9 @@ public sealed class PeerHandshakeTests
         Sqlite = "3.40.1",
         SqliteLibraries = ["3.53.4", "3.40.1"],
         Version = "1",
+        Voters = [0, 2],
+        IsCopy = true,
+        LastEntry = new(new(3), new(40)),
     };
 
     private static readonly PeerIdentity _one = _zero with { Node = 1 };
@@ -30,8 +34,8 @@ public sealed class PeerHandshakeTests
     {
         var (dialer, acceptor) = Introduced();
         dialer.ReadVerdict(acceptor.CreateVerdict(AdmissionResult.Welcome));
-        dialer.Peer.Should().BeEquivalentTo(_zero with { ReadAt = dialer.Peer!.ReadAt });
-        acceptor.Peer.Should().BeEquivalentTo(_one with { ReadAt = acceptor.Peer!.ReadAt });
+        dialer.Peer.Should().BeEquivalentTo(_zero with { ReadAt = dialer.Peer!.ReadAt }, o => o.ComparingByValue<LogPosition>());
+        acceptor.Peer.Should().BeEquivalentTo(_one with { ReadAt = acceptor.Peer!.ReadAt }, o => o.ComparingByValue<LogPosition>());
         dialer.DeriveSessionKey().Should().Equal(acceptor.DeriveSessionKey());
     }
 
@@ -79,8 +83,20 @@ public sealed class PeerHandshakeTests
 
         var read = PeerIdentity.Read(ref reader);
 
-        read.Should().BeEquivalentTo(_one with { ReadAt = read.ReadAt });
+        read.Should().BeEquivalentTo(_one with { ReadAt = read.ReadAt }, o => o.ComparingByValue<LogPosition>());
         PeerIdentity.Incompatibility(_zero, read).Should().BeNull();
+    }
+
+    [Fact]
+    public void Identities_of_the_previous_release_lack_the_last_entry()
+    {
+        var writer = new WireWriter();
+        (_one with { LastEntry = null }).Write(writer);
+        var reader = new WireReader(writer.ToArray());
+
+        var read = PeerIdentity.Read(ref reader);
+
+        (read.LastEntry, read.IsCopy, read.Voters.Count).Should().Be((null, false, 0));
     }
 
     [Fact]

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using DistDb.Node.Backups;
+using DistDb.Node.Replication.Members;
 using DistDb.Tests.Support;
 using DistDb.Tools;
 
@@ -147,10 +148,11 @@ internal sealed class BackedUpCluster : IAsyncDisposable
         return result;
     }
 
-    /// <summary>Copies the directories of all nodes, which must be stopped, as a disk snapshot would.</summary>
+    /// <summary>Copies the directories of all nodes, which must be stopped.</summary>
     /// <param name="from">The folder with the directories; null for the cluster's own.</param>
     /// <param name="to">The folder that gets them; null for the cluster's own.</param>
-    public void CopyDirectories(string? from = null, string? to = null)
+    /// <param name="asSnapshot">Whether the nodes cannot tell that their files are copies, as with a snapshot of a disk.</param>
+    public void CopyDirectories(string? from = null, string? to = null, bool asSnapshot = true)
     {
         foreach (var name in Processes.Nodes.Select(node => Path.GetFileName(node.Folder)))
         {
@@ -164,6 +166,7 @@ internal sealed class BackedUpCluster : IAsyncDisposable
                 var file in Directory
                     .GetFiles(source, "*", SearchOption.AllDirectories)
                     .Where(f => Path.GetFileName(f) is not ("ballast" or "node.lock"))
+                    .Except(asSnapshot ? Directory.GetFiles(source, CopyMark.Pattern) : [])
             )
             {
                 var copy = Path.Combine(target, Path.GetRelativePath(source, file));

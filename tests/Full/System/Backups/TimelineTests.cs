@@ -176,6 +176,49 @@ public sealed class TimelineTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Copy_of_an_idle_cluster_leaves_the_backups_of_its_original()
+    {
+        await using var place = new BackupPlace { Options = ["--backup-keep", "1"] };
+        await using var original = BackedUpCluster.Create(place);
+        await using var copy = BackedUpCluster.Create(place);
+        await original.StartAsync();
+        await original.CreateTenantAsync("shop", "common");
+        await original.WaitUntilBackedUpAsync();
+        var timeline = await original.TimelineAsync();
+        await original.Master.StopAsync();
+        copy.CopyDirectories(from: original.Processes.Folder, asSnapshot: false);
+
+        await copy.StartAsync();
+        for (var i = 0; i < 3; i++)
+        {
+            await copy.RunAsync("shop", "INSERT INTO t VALUES ('copy')");
+            await copy.WaitUntilBackedUpAsync();
+        }
+
+        (await copy.TimelineAsync()).Should().NotBe(timeline);
+        await copy.RequireToolAsync("restore", "kept", "--source", "shop", "--at", "last", "--timeline", timeline);
+        (await copy.ReadAsync("kept")).Should().Be("common");
+    }
+
+    [Fact]
+    public async Task Cluster_that_has_moved_to_new_disks_is_restored_without_naming_a_timeline()
+    {
+        var (old, moved) = (await StartAsync(), Create());
+        await old.CreateTenantAsync("shop", "before");
+        await old.WaitUntilBackedUpAsync();
+        await old.Master.StopAsync();
+        moved.CopyDirectories(from: old.Processes.Folder, asSnapshot: false);
+        await moved.StartAsync();
+        await moved.RunAsync("shop", "INSERT INTO t VALUES ('after')");
+        await moved.WaitUntilArchivedAsync();
+        moved.Kill();
+
+        var restored = await StartAsync("--restore-from", _place.Backups);
+
+        (await restored.ReadAsync("shop")).Should().Be("before after");
+    }
+
+    [Fact]
     [Trait("Suite", "large")]
     public async Task Copy_with_a_place_of_its_own_restores_the_later_writes_of_the_original()
     {

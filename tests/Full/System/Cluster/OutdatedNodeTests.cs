@@ -1,10 +1,11 @@
+using DistDb.Node.Replication.Members;
 using DistDb.Tests.Support;
 using Microsoft.VisualBasic.FileIO;
 
 namespace DistDb.Tests.System.Cluster;
 
 /// <summary>
-/// A node is started with an old copy of its folder and forms a majority with a node that was down. The cluster then lacks writes that the
+/// A node's disk reverts to a snapshot, and the node forms a majority with one that was down. The cluster then lacks writes that the
 /// third node has.
 /// </summary>
 public sealed class OutdatedNodeTests
@@ -41,6 +42,9 @@ public sealed class OutdatedNodeTests
         await complete.StopAsync();
         Directory.Delete(outdated.Folder, recursive: true);
         FileSystem.CopyDirectory(copy, outdated.Folder);
+
+        // A disk that reverts to a snapshot keeps the identities of its files, so the node cannot tell.
+        Array.ForEach(Directory.GetFiles(outdated.Folder, CopyMark.Pattern), File.Delete);
         cluster.Seen.Reset();
         outdated.Start();
         absent.Start();

@@ -223,7 +223,9 @@ public sealed partial class RunbookTests : IAsyncDisposable
         (await RunAsync("cp -a node-0 yesterday")).ExitCode.Should().Be(0);
         await ContinueWithAsync(1);
         await StopAsync(0, 1);
-        (await RunAsync("rm -r node-0 && mv yesterday node-0")).ExitCode.Should().Be(0);
+
+        // A node cannot recognize a disk snapshot, which is like a copy without its mark.
+        (await RunAsync("rm -r node-0 yesterday/identity-* && mv yesterday node-0")).ExitCode.Should().Be(0);
         await ContinueWithAsync(2);
 
         async Task ContinueWithAsync(int id)
