@@ -9,7 +9,8 @@ namespace DistDb.Node;
 /// <summary>
 /// Shuts the node down gracefully. It first reports that it is not ready, and gives load balancers time to notice. Then it lets open
 /// transactions end, rejects new connections, and closes those of clients after their current response. Finally it transfers leadership,
-/// and completes the pending requests. The connections between nodes are closed last, because pending writes need them.
+/// completes the pending requests, and applies the committed entries. The connections between nodes are closed last, because pending writes
+/// need them.
 /// </summary>
 /// <param name="shutdownDelay">See <see cref="HttpLimits.ShutdownDelay"/>.</param>
 internal sealed partial class OrderlyStop(

@@ -427,22 +427,16 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
 
     /// <summary>
     /// Copies the write-ahead logs of the closed databases into their files, so that each file of a stopped node is complete by itself.
-    /// No lane may be running.
+    /// That includes the logs that an earlier process has left in a crash. No lane may be running.
     /// </summary>
     public void CopyClosedLogs()
     {
-        string[] names;
-        using (_runtime.Enter(_lock))
-        {
-            names = [.. _closed.Where(file => file.Value.HasLog).Select(file => file.Key)];
-        }
-
-        foreach (var name in names)
+        foreach (var name in list.Names.Where(name => Find(name) is null && File.Exists(PathOf(name) + "-wal")))
         {
             try
             {
-                using var lease = LeaseToSync(name);
-                _ = lease?.Writer.Checkpoint();
+                using var lease = LeaseBriefly(name);
+                _ = lease.Writer.Checkpoint();
             }
             catch (Exception e) when (e is StorageFailedException or DatabaseTamperedException or IOException)
             {

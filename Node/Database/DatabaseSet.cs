@@ -32,6 +32,9 @@ internal sealed class DatabaseSet : IDisposable
     // The cluster's last entry when the files were opened. Databases of earlier entries may have been dropped.
     private long _clusterOpenedAt;
 
+    // Whether Open has succeeded. A node that refuses its directory must not change the files when it exits.
+    private bool _isAccepted;
+
     /// <param name="folder">The directory of the files. Nothing is opened yet.</param>
     public DatabaseSet(string folder, DatabaseOptions options)
     {
@@ -266,6 +269,7 @@ internal sealed class DatabaseSet : IDisposable
         Time.Current = survey.Time.Current;
         Marks.Load(ReadMark);
         Missing.EndExpecting();
+        _isAccepted = true;
         return survey.IsHistoryRenewed;
 
         bool ReadMark(string name)
@@ -703,7 +707,13 @@ internal sealed class DatabaseSet : IDisposable
     /// <summary>Closes the files, and rolls back their open entries.</summary>
     public void Dispose()
     {
-        _databases.CopyClosedLogs();
+        // The end of a snapshot can close its database with a write-ahead log.
+        _snapshots.Close();
+        if (IsOpen && _isAccepted)
+        {
+            _databases.CopyClosedLogs();
+        }
+
         Close();
     }
 

@@ -59,7 +59,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         Folder = folder;
         var (runtime, time) = (_runtime = options.Runtime, options.Runtime.Time);
         var replica = _replica = new(folder, cluster, options, databaseOptions, transport, instruments, logger);
-        _loops = new(replica, options.TransferTimeout, runtime, lifetime, logger);
+        _loops = new(replica, transport, options.TransferTimeout, runtime, lifetime, logger);
         var (databases, health, availability) = (replica.Databases, replica.Health, replica.Availability);
         var (raft, pending, applied, scheduler) = (replica.Raft, replica.Pending, replica.Applied, replica.Scheduler);
         var (meter, statements) = (new RequestMeter(instruments, time), new StatementStatistics(time, logger));
@@ -276,7 +276,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
     /// <inheritdoc cref="NodeState.BeginDrain"/>
     public void BeginDrain() => _replica.State.BeginDrain();
 
-    /// <summary>Prepares an orderly stop: transfers leadership and gives requests in progress a moment to finish.</summary>
+    /// <inheritdoc cref="ReplicaLoops.DrainAsync"/>
     public Task DrainAsync() => Execution is { IsCompleted: false } ? _loops.DrainAsync() : Task.CompletedTask;
 
     /// <inheritdoc cref="NodeState.Stop"/>

@@ -1,6 +1,8 @@
 using DistDb.Node.Database;
 using DistDb.Node.Platform;
+using DistDb.Node.Raft;
 using DistDb.Node.Storage;
+using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication;
 
@@ -10,6 +12,7 @@ namespace DistDb.Node.Replication;
 /// </summary>
 internal sealed partial class ReplicaLoops(
     Replica replica,
+    IPeerTransport transport,
     TimeSpan transferTimeout,
     NodeRuntime runtime,
     IHostApplicationLifetime lifetime,
@@ -20,6 +23,14 @@ internal sealed partial class ReplicaLoops(
 
     /// <summary>Workers stop at once, unless one is within a single slow call of a function, which SQLite cannot interrupt.</summary>
     private static readonly TimeSpan _workersStopMax = TimeSpan.FromSeconds(1);
+
+    /// <summary>How long a stopping node waits for entries from the leader, or a leader for its followers. A peer may be frozen.</summary>
+    private static readonly TimeSpan _exchangeMax = TimeSpan.FromMilliseconds(750);
+
+    /// <summary>How long a stopping node applies its backlog. Deferred entries take less, but a long write can take hours.</summary>
+    private static readonly TimeSpan _applyMax = TimeSpan.FromSeconds(3);
+
+    private static readonly TimeSpan _drainCheckInterval = TimeSpan.FromMilliseconds(10);
 
     // The workers that have outlasted the other loops, and whether the failure of one of them was reported already.
     private (Task Workers, bool IsReported)? _stuckWorkers;
@@ -80,7 +91,10 @@ internal sealed partial class ReplicaLoops(
         }
     }
 
-    /// <summary>Prepares an orderly stop: transfers leadership and gives requests in progress a moment to finish.</summary>
+    /// <summary>
+    /// Prepares an orderly stop: transfers leadership, gives requests in progress a moment to finish, and applies the committed entries.
+    /// Operators copy the files of a stopped cluster, and expect each of them to contain all acknowledged writes.
+    /// </summary>
     public async Task DrainAsync()
     {
         if (replica.Members.Removed.IsCompleted)
@@ -90,11 +104,72 @@ internal sealed partial class ReplicaLoops(
 
         // If the whole cluster stops, its archive then covers all times until now.
         await (replica.Archiver?.ConfirmEndAsync(CancellationToken.None) ?? Task.CompletedTask);
+
+        // This comes before the transfer, because a successor that is stopping too may never tell the others what is committed.
+        await ExchangeCommitsAsync();
+        await HandOverAsync();
+        await ApplyCommittedAsync();
+    }
+
+    /// <summary>
+    /// Waits until this node's log contains all entries that are committed by now, and at the leader, until the logs of its followers do.
+    /// The round of a strong read serves both sides: a follower learns the commit index from it, and the leader's heartbeats announce it.
+    /// </summary>
+    private async Task ExchangeCommitsAsync()
+    {
+        var raft = replica.Raft;
+        using var timeout = new CancellationTokenSource(_exchangeMax, runtime.Time);
+        var committed = raft.CommitIndex;
+        await WaitAsync(() => raft.View.Followers.Any(follower => follower.MatchIndex < committed && IsConnected(follower.Id)));
+
+        var read = raft.ReadIndexAsync(timeout.Token);
+        await WaitAsync(() => HasCluster() && !(read is { IsCompletedSuccessfully: true, Result: var index } && index <= raft.CommitIndex));
+        timeout.Cancel();
+        await ((Task)read).SuppressThrowing();
+
+        bool HasCluster() =>
+            raft.Leadership is { IsLeader: true }
+                ? raft.View.Followers.Any(follower => IsConnected(follower.Id))
+                : raft.Leadership.Leader is { } leader && IsConnected(leader);
+
+        bool IsConnected(NodeId peer) => transport.StateOf(peer).IsConnected;
+
+        async Task WaitAsync(Func<bool> isWaiting)
+        {
+            while (!timeout.IsCancellationRequested && isWaiting())
+            {
+                await Task.Delay(_drainCheckInterval, runtime.Time);
+            }
+        }
+    }
+
+    /// <summary>Ends the deferral of entries (ADR 62), and waits until the files contain all entries known to be committed.</summary>
+    private async Task ApplyCommittedAsync()
+    {
+        var committed = replica.Raft.CommitIndex;
+        if (!replica.Databases.IsOpen)
+        {
+            return;
+        }
+
+        using var timeout = new CancellationTokenSource(_applyMax, runtime.Time);
+        try
+        {
+            await replica.Position.WaitForAsync(lane: null, committed, timeout.Token);
+        }
+        catch (OperationCanceledException)
+        {
+            LogFilesIncomplete(replica.Position.Applied, committed);
+        }
+    }
+
+    private async Task HandOverAsync()
+    {
         using var timeoutSource = new CancellationTokenSource(transferTimeout, runtime.Time);
         try
         {
             await replica.Raft.TransferLeadershipAsync().WaitAsync(timeoutSource.Token);
-            using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(10), runtime.Time);
+            using var timer = new PeriodicTimer(_drainCheckInterval, runtime.Time);
             while (replica.Pending.Count > 0 && await timer.WaitForNextTickAsync(timeoutSource.Token)) { }
         }
         catch (OperationCanceledException)
@@ -173,4 +248,12 @@ internal sealed partial class ReplicaLoops(
 
     [LoggerMessage(EventId = 405, Level = LogLevel.Information, Message = "Stopping with {Count} unfinished writes.")]
     private partial void LogTransferIncomplete(int count);
+
+    [LoggerMessage(
+        EventId = 489,
+        Level = LogLevel.Warning,
+        Message = "The node stops while its database files lack acknowledged writes: it has applied entry {Applied} of {Committed}. The "
+            + "writes are in its log, and the next start applies them. Until then, copy only the node's whole directory, not single files."
+    )]
+    private partial void LogFilesIncomplete(LogIndex applied, LogIndex committed);
 }

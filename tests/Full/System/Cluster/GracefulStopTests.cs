@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net.Sockets;
 using System.Text;
 using DistDb.Tests.Support;
+using Microsoft.Data.Sqlite;
 
 namespace DistDb.Tests.System.Cluster;
 
@@ -28,6 +29,30 @@ public sealed class GracefulStopTests(ITestOutputHelper output)
         }
 
         output.WriteLine($"{answered} requests were answered.");
+    }
+
+    [Fact]
+    public async Task Each_file_has_all_rows_after_all_nodes_stop_at_once()
+    {
+        const int Rows = 300;
+        await using var cluster = await ProcessCluster.StartAsync();
+        var leader = await cluster.FindLeaderAsync();
+        (await cluster.Master.ExecAsync("CREATE TABLE t (a)")).Status.Should().Be(200);
+        for (var i = 0; i < Rows; i++)
+        {
+            (await leader.ExecAsync("INSERT INTO t VALUES (1)")).Status.Should().Be(200);
+        }
+
+        (await Task.WhenAll(cluster.Nodes.Select(node => node.StopAsync()))).Should().AllBeEquivalentTo(0);
+
+        cluster.Files.Should().NotContain(file => file.EndsWith(".db-wal", StringComparison.Ordinal));
+        foreach (var node in cluster.Nodes)
+        {
+            await using var connection = new SqliteConnection($"Data Source={node.DatabasePath};Pooling=False");
+            await connection.OpenAsync();
+            await using var command = new SqliteCommand("SELECT count(*) FROM t", connection);
+            (await command.ExecuteScalarAsync()).Should().Be(Rows);
+        }
     }
 
     [Fact]
