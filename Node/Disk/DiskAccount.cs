@@ -19,6 +19,9 @@ internal sealed class DiskAccount : IDisposable
 
     private const long UnmeasuredBytesMax = 1 << 20;
 
+    /// <summary>More than the files that SQLite creates when it opens a database.</summary>
+    private const int NewFileBytes = 64 << 10;
+
     /// <summary>Longer than the pauses between two attempts of stalled work, so that the state does not flicker.</summary>
     private static readonly TimeSpan _stallDuration = TimeSpan.FromSeconds(2);
 
@@ -169,6 +172,31 @@ internal sealed class DiskAccount : IDisposable
 
             _unmeasuredBytes = 0;
             return Room;
+        }
+    }
+
+    /// <summary>
+    /// Whether the disk is too full for a small file. SQLite reports no reason if it cannot open a file, and the free space does not show
+    /// a user's quota, so this tries to create one.
+    /// </summary>
+    public bool RefusesNewFiles()
+    {
+        if (this == None || Measure().FreeBytes < NewFileBytes)
+        {
+            return this != None;
+        }
+
+        try
+        {
+            var path = $"{Folder}temporary-{Runtime.NewGuid():n}";
+            using var file = File.OpenHandle(path, FileMode.CreateNew, FileAccess.Write, options: FileOptions.DeleteOnClose);
+            RandomAccess.Write(file, new byte[NewFileBytes], fileOffset: 0);
+            return false;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // For any other cause, the caller reports its own error.
+            return e is IOException error && HostSystem.Current.IsDiskFull(error);
         }
     }
 

@@ -43,8 +43,11 @@ internal abstract class HostSystem
     /// <exception cref="IOException">The directory cannot be opened or synced.</exception>
     public abstract void SyncFolder(string folder);
 
-    /// <summary>Whether an error of a write says that the disk is full.</summary>
+    /// <summary>Whether an error of a write says that the disk is full, or that a quota is exceeded.</summary>
     public abstract bool IsDiskFull(IOException error);
+
+    /// <summary>Whether an error number of the operating system says that a disk quota is exceeded.</summary>
+    public abstract bool IsOverQuota(int error);
 
     /// <summary>Atomically gives a file a name that no other file has. If one has it, nothing happens. The old name may remain.</summary>
     /// <exception cref="IOException">It failed.</exception>

@@ -54,7 +54,10 @@ internal class Unix : HostSystem
         throw error == NotFound ? new DirectoryNotFoundException(message) : new IOException(message);
     }
 
-    public override bool IsDiskFull(IOException error) => error.HResult == NoSpace;
+    public override bool IsDiskFull(IOException error) => error.HResult == NoSpace || IsOverQuota(error.HResult);
+
+    /// <summary>EDQUOT.</summary>
+    public override bool IsOverQuota(int error) => error == (OperatingSystem.IsLinux() ? 122 : 69);
 
     public override void Publish(string draft, string path)
     {

@@ -45,8 +45,11 @@ internal sealed partial class Windows : HostSystem
         }
     }
 
-    /// <summary>ERROR_HANDLE_DISK_FULL and ERROR_DISK_FULL.</summary>
-    public override bool IsDiskFull(IOException error) => (uint)error.HResult is 0x8007_0027 or 0x8007_0070;
+    /// <summary>ERROR_HANDLE_DISK_FULL, ERROR_DISK_FULL and ERROR_DISK_QUOTA_EXCEEDED.</summary>
+    public override bool IsDiskFull(IOException error) => (uint)error.HResult is 0x8007_0027 or 0x8007_0070 or 0x8007_050F;
+
+    /// <summary>ERROR_DISK_QUOTA_EXCEEDED.</summary>
+    public override bool IsOverQuota(int error) => error == 0x50F;
 
     public override void SyncFolder(string folder)
     {

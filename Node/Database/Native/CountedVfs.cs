@@ -5,6 +5,7 @@ using System.Runtime.InteropServices;
 using System.Text;
 using DistDb.Data.Core;
 using DistDb.Node.Disk;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database.Native;
 
@@ -28,6 +29,7 @@ internal static unsafe class CountedVfs
 
     private const int Full = 13;
     private const int ShortRead = 10 | (2 << 8);
+    private const int WriteError = 10 | (3 << 8);
     private const int CannotOpen = 14;
     private const int CannotOpenIndex = 10 | (18 << 8);
     private const int CannotEnlargeIndex = 10 | (19 << 8);
@@ -40,9 +42,6 @@ internal static unsafe class CountedVfs
 
     /// <summary>SQLite expects zero bytes around a file name, as in the names that it creates itself.</summary>
     private const int NamePaddingBytes = 8;
-
-    /// <summary>Opening a file reports no reason. If it fails with less free space than this, the disk is taken to be full.</summary>
-    private const long OpenBytesMax = 64 << 10;
 
     // Never freed, because SQLite may use a VFS after its connection was disposed. Each start of a node adds a few.
     private static readonly ConcurrentDictionary<(Sqlite3, DiskAccount, bool, bool, bool), Lazy<string>> _names = [];
@@ -250,7 +249,7 @@ internal static unsafe class CountedVfs
 
     /// <summary>Even a read needs a little disk space to open a closed database, so any caller may release ballast for that.</summary>
     private static bool TryFindRoomToOpen(DiskAccount disk) =>
-        disk.Measure().FreeBytes < OpenBytesMax && (disk.TryShedBallast(isEssential: false) || DiskScope.Current.TryFindRoom(disk));
+        disk.RefusesNewFiles() && (disk.TryShedBallast(isEssential: false) || DiskScope.Current.TryFindRoom(disk));
 
     [UnmanagedCallersOnly]
     private static int MapShared(FileState** file, int region, int regionBytes, int extends, void** memory)
@@ -381,8 +380,14 @@ internal static unsafe class CountedVfs
 
     private static int WriteWatched(DiskAccount disk, FileState** file, void* buffer, int count, long offset)
     {
+        const int LastErrorOperation = 4;
         using var watched = disk.Watch.BeginTransfer();
-        return (*file)->Original->Write(file, buffer, count, offset);
+        var code = (*file)->Original->Write(file, buffer, count, offset);
+
+        // SQLite reports an exceeded quota as an I/O error, which would stop the node.
+        var error = 0;
+        var hasError = code == WriteError && (*file)->Original->FileControl(file, LastErrorOperation, &error) == Sqlite3.Ok;
+        return hasError && HostSystem.Current.IsOverQuota(error) ? Full : code;
     }
 
     /// <summary>
