@@ -6,7 +6,7 @@ using static DistDb.Tests.Scenarios.TenantCluster;
 
 namespace DistDb.Tests.Scenarios;
 
-/// <summary>A dead peer does not make a database's write-ahead log grow beyond its limit (ADR 40).</summary>
+/// <summary>Neither a dead peer nor a long read makes a database's write-ahead log grow beyond its limit (ADR 40).</summary>
 public sealed class WriteAheadLogTests
 {
     // On a disk of this size, the limit is about 10 MiB instead of 80.
@@ -47,6 +47,20 @@ public sealed class WriteAheadLogTests
         await RequireHealedAsync(cluster, "a", 50);
     }
 
+    [Scenario]
+    public async Task Inserts_during_a_read_do_not_raise_the_limit_of_the_log()
+    {
+        await using var cluster = await StartOnSmallDiskAsync();
+        await DoAsync(cluster, 0, "a", "CREATE TABLE more (v)");
+        for (var i = 0; i < 40; i++)
+        {
+            await DoAsync(cluster, 0, "a", "INSERT INTO more VALUES (randomblob(200000))");
+        }
+
+        // The database has about 11 MiB, which is just above the first point at which the node tries to restart the log.
+        await RewriteBesideReadAsync(cluster, "INSERT INTO more VALUES (randomblob(200000))");
+    }
+
     private static async Task<ScenarioCluster> StartOnSmallDiskAsync()
     {
         var cluster = await StartAsync(size: 1);
@@ -56,7 +70,7 @@ public sealed class WriteAheadLogTests
         return cluster;
     }
 
-    private static async Task RewriteBesideReadAsync(ScenarioCluster cluster)
+    private static async Task RewriteBesideReadAsync(ScenarioCluster cluster, string write = "UPDATE large SET v = randomblob(200000)")
     {
         await Task.Delay(TimeSpan.FromMilliseconds(200), cluster.Time);
         using var read = cluster[0].Transactions.Open(new() { Database = "a", Mode = TransactionMode.ReadOnly }, out _)!;
@@ -65,7 +79,7 @@ public sealed class WriteAheadLogTests
         long largest = 0;
         for (var i = 0; i < 60; i++)
         {
-            await DoAsync(cluster, 0, "a", "UPDATE large SET v = randomblob(200000)");
+            await DoAsync(cluster, 0, "a", write);
             largest = Math.Max(largest, new FileInfo(cluster.FolderOf(0).DatabasePath("a") + "-wal").Length);
         }
 

@@ -33,9 +33,10 @@ internal sealed class WriteAheadLog(Connection connection)
     /// </summary>
     private readonly int _checkpointPages = 3_000 + (int)connection.Runtime.NextRandom(2_000);
 
-    // The log's size at the first checkpoint since it last restarted, and the excess from which the next restart attempt is counted.
-    private (long RestartCount, long Bytes)? _due;
-    private long _triedAtBytes;
+    // The sizes of the log and the database at the first checkpoint since the log last restarted, and the excess at which the next restart
+    // attempt is due; null before the first attempt.
+    private (long RestartCount, long Bytes, long DatabaseBytes)? _due;
+    private long? _retryAtBytes;
 
     // Whether the log has pages from before the connection was opened, and whether all its pages were copied to the database file.
     private bool _isInherited = connection.Meter.WalBytes > 0;
@@ -45,13 +46,13 @@ internal sealed class WriteAheadLog(Connection connection)
     public long ByteCount => connection.Meter.WalBytes;
 
     /// <summary>Whether reads have kept the log from restarting for so long that <see cref="Restart"/> is due.</summary>
-    public bool IsHeldUp => ExcessBytes - _triedAtBytes >= connection.WalBytesKept;
+    public bool IsHeldUp => ExcessBytes >= (_retryAtBytes ?? connection.WalBytesKept);
 
     /// <summary>
     /// Whether the log has been held up for so long that clients' reads must be aborted, because the log could hold the whole database by
-    /// now.
+    /// now. The database's earlier size counts: inserts make it grow along with the log, which would then never catch up with it.
     /// </summary>
-    public bool IsTooLarge => ExcessBytes >= connection.Meter.CommittedBytes || ThreatensDisk;
+    public bool IsTooLarge => ExcessBytes >= _due?.DatabaseBytes || ThreatensDisk;
 
     /// <summary>Whether the disk has so little room left for the log that even backups, snapshots and comparisons must end.</summary>
     public bool ThreatensDisk => ExcessBytes >= connection.Disk.Room.BytesFor(DiskUse.Temporary);
@@ -71,7 +72,7 @@ internal sealed class WriteAheadLog(Connection connection)
     private long UsedBytes => (long)connection.WalPageCount * PageBytes;
 
     /// <summary>The bytes that were added since the log should have restarted. A single large write does not count as excess.</summary>
-    private long ExcessBytes => _due is var (count, bytes) && count == connection.Meter.RestartCount ? UsedBytes - bytes : 0;
+    private long ExcessBytes => _due is var (count, bytes, _) && count == connection.Meter.RestartCount ? UsedBytes - bytes : 0;
 
     /// <summary>Runs a checkpoint after a commit if one is due. SQLite's automatic checkpoints would ignore a failed sync.</summary>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
@@ -80,12 +81,12 @@ internal sealed class WriteAheadLog(Connection connection)
         _isCopied = false;
         if (_due?.RestartCount != connection.Meter.RestartCount)
         {
-            (_due, _triedAtBytes) = (null, 0);
+            (_due, _retryAtBytes) = (null, null);
         }
 
         if (connection.WalPageCount >= connection.Disk.Scale(_checkpointPages))
         {
-            _due ??= (connection.Meter.RestartCount, UsedBytes);
+            _due ??= (connection.Meter.RestartCount, UsedBytes, connection.Meter.CommittedBytes);
             _ = Checkpoint();
         }
         else if (_isInherited && connection.WalPageCount >= ReopenedPagesMax)
@@ -121,7 +122,9 @@ internal sealed class WriteAheadLog(Connection connection)
     public void Restart(Func<Action>? markReads)
     {
         // On a busy machine, aborted reads may take longer to finish than the rounds last, so the next attempt comes sooner.
-        _triedAtBytes = ExcessBytes - (markReads is null ? 0 : connection.WalBytesKept * 3 / 4);
+        _retryAtBytes = markReads is null
+            ? Math.Min(ExcessBytes + connection.WalBytesKept, _due?.DatabaseBytes ?? long.MaxValue)
+            : ExcessBytes + (connection.WalBytesKept / 4);
         for (var round = 1; round <= (markReads is null ? 1 : RestartRounds); round++)
         {
             var endReads = round < RestartRounds ? markReads?.Invoke() : null;
