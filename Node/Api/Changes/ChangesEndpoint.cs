@@ -3,7 +3,6 @@ using System.IO.Pipelines;
 using System.Text;
 using System.Text.Json;
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Api.Status;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Changes;
@@ -31,7 +30,7 @@ internal static partial class ChangesEndpoint
 
     public static void Map(IEndpointRouteBuilder routes)
     {
-        routes.MapGet("/changes", ServeAsync).Needs(TokenRole.Read);
+        routes.MapGet("/changes", ServeAsync).WithMetadata(EventStreamRefusal.Route).Needs(TokenRole.Read);
         routes.MapDelete("/changes", PurgeAsync).Needs(TokenRole.Admin);
     }
 
@@ -96,7 +95,14 @@ internal static partial class ChangesEndpoint
         }
         catch (OperationCanceledException) when (end.IsCancellationRequested)
         {
-            // The client has disconnected, its token has ended, or the node stops.
+            // The client has disconnected, its token has ended, or the node stops. An empty response would not be an event stream.
+            if (!context.RequestAborted.IsCancellationRequested && context.Response.ContentType is null)
+            {
+                await Problem.AnswerAsync(
+                    context,
+                    new(FailureCode.NotReady, "This node is stopping. Use another node, or try again later.")
+                );
+            }
         }
     }
 
@@ -381,7 +387,7 @@ internal static partial class ChangesEndpoint
         private async Task StartAsync(bool isFromNow)
         {
             var response = context.Response;
-            response.ContentType = EventsEndpoint.ContentType;
+            response.ContentType = EventStreamRefusal.ContentType;
             response.Headers.CacheControl = "no-store";
             Write("retry: 1000\n");
             if (isFromNow)

@@ -82,13 +82,15 @@ internal static class Problem
         }
 
         var problem = Results.Problem(failure.Detail, statusCode: status, title: title, type: TypeOf(code), extensions: members);
-        return failure.Code switch
+        problem = failure.Code switch
         {
             // Overload usually lasts for a moment.
             FailureCode.Overloaded => new WithHeader(problem, "Retry-After", "1"),
             FailureCode.Unauthorized => new WithHeader(problem, "WWW-Authenticate", "Bearer realm=\"distdb\""),
             _ => problem,
         };
+        var isTemporary = status is StatusCodes.Status408RequestTimeout or >= StatusCodes.Status500InternalServerError;
+        return isTemporary ? new EventStreamRefusal(problem, code, failure.Detail) : problem;
     }
 
     /// <summary>The member with the counters of the client's connection; none for null.</summary>

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Globalization;
 using DistDb.Data.Calls;
 using DistDb.Node.Api.Query;
-using DistDb.Node.Api.Status;
 using DistDb.Node.Raft;
 using DistDb.Node.Telemetry;
 
@@ -52,7 +51,7 @@ internal sealed partial class RequestMetrics(NodeInstruments instruments, AuditL
             var command = context.Features.Get<CommandSchema>()?.Name ?? "";
             EndSpan(span, command, code);
             audit.AddRequest(context, endpoint, code);
-            var isEndless = response.ContentType == EventsEndpoint.ContentType || code == StatusCodes.Status101SwitchingProtocols;
+            var isEndless = response.ContentType == EventStreamRefusal.ContentType || code == StatusCodes.Status101SwitchingProtocols;
             instruments.RequestAnswered(route, command, _codes[code], isEndless ? null : started);
             if (logger.IsEnabled(LogLevel.Debug))
             {

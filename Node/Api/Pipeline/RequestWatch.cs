@@ -21,8 +21,6 @@ internal sealed class RequestWatch(HttpContext context, Caller caller, Authority
         IRequestWatch,
         Authority.IWatched
 {
-    private const string EventStream = "text/event-stream";
-
     private static readonly object _released = new();
 
     private readonly IHttpResponseBodyFeature _body = context.Features.GetRequiredFeature<IHttpResponseBodyFeature>();
@@ -83,7 +81,7 @@ internal sealed class RequestWatch(HttpContext context, Caller caller, Authority
         }
 
         // A part of a response must not look complete. Clients of event streams expect an end, and get 401 when they reconnect.
-        if (context.Response.ContentType != EventStream)
+        if (context.Response.ContentType != EventStreamRefusal.ContentType)
         {
             context.Abort();
         }

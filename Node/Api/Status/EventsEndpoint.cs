@@ -6,17 +6,16 @@ namespace DistDb.Node.Api.Status;
 /// <summary><c>GET /events</c> streams the cluster's status as server-sent events.</summary>
 internal static class EventsEndpoint
 {
-    public const string ContentType = "text/event-stream";
-
     private static readonly byte[] _before = "event: cluster\ndata: "u8.ToArray();
     private static readonly byte[] _after = "\n\n"u8.ToArray();
 
-    public static void Map(IEndpointRouteBuilder routes) => routes.MapGet("/events", ListenAsync).Needs(TokenRole.Read);
+    public static void Map(IEndpointRouteBuilder routes) =>
+        routes.MapGet("/events", ListenAsync).WithMetadata(EventStreamRefusal.Route).Needs(TokenRole.Read);
 
     private static async Task ListenAsync(HttpContext context, ClusterFeed feed, IHostApplicationLifetime lifetime)
     {
         var response = context.Response;
-        response.ContentType = ContentType;
+        response.ContentType = EventStreamRefusal.ContentType;
         response.Headers.CacheControl = "no-store";
 
         // Streams do not end on their own, and a stopping node waits for open requests.
