@@ -25,7 +25,7 @@ internal static partial class RequestErrors
         catch (Exception e) when (FailureOf(e) is { } expected && (expected.Code != FailureCode.DiskFull || !context.Response.HasStarted))
         {
             failure = expected;
-            if (e is BadHttpRequestException { StatusCode: StatusCodes.Status400BadRequest })
+            if (e is BadHttpRequestException { StatusCode: StatusCodes.Status400BadRequest } || IsChunkTooLarge(e))
             {
                 // After a body that ended early, Kestrel 10.0 would look for a next request, fail, and log a warning with a stack trace.
                 context.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
@@ -51,8 +51,12 @@ internal static partial class RequestErrors
         {
             RequestRejectedException rejected => rejected.Failure,
             BadHttpRequestException bad => Problem.BodyUnreadable(bad),
+            _ when IsChunkTooLarge(exception) => Problem.BodyUnreadable(new(exception.Message)),
             _ => DiskFullException.Find(exception) is { } refusal ? SqliteErrors.DiskFull(refusal) : null,
         };
+
+    /// <summary>Kestrel reports a chunk size of 2 GiB or more in this way, unlike all other errors in a body.</summary>
+    public static bool IsChunkTooLarge(Exception exception) => exception is IOException { InnerException: OverflowException };
 
     /// <summary>Writes an error response in the format of the request's endpoint.</summary>
     public static Task AnswerAsync(HttpContext context, Failure failure) =>
