@@ -1,5 +1,6 @@
 using System.Globalization;
 using OpenTelemetry;
+using OpenTelemetry.Exporter;
 using OpenTelemetry.Resources;
 using OpenTelemetry.Trace;
 
@@ -26,7 +27,7 @@ internal sealed class TraceExport : IDisposable
                     .AddEnvironmentVariableDetector()
             )
             .AddSource(NodeTracing.SourceName)
-            .AddOtlpExporter()
+            .AddOtlpExporter(UseTraceVariables)
             .Build();
 
     /// <summary>The configured endpoint; null if spans are not exported. It may contain a password, so do not log it.</summary>
@@ -41,4 +42,27 @@ internal sealed class TraceExport : IDisposable
 
     /// <summary>Exports the remaining spans, with a short timeout.</summary>
     public void Dispose() => _provider.Dispose();
+
+    /// <summary>Applies the variables that are only for traces. The library's exporter for one signal reads only those for all.</summary>
+    /// <exception cref="FormatException">A value is invalid.</exception>
+    private static void UseTraceVariables(OtlpExporterOptions options)
+    {
+        if (Read("ENDPOINT") is { } endpoint)
+        {
+            options.Endpoint = new(endpoint);
+        }
+
+        options.Headers = Read("HEADERS") ?? options.Headers;
+        options.TimeoutMilliseconds = Read("TIMEOUT") is { } ms ? int.Parse(ms, CultureInfo.InvariantCulture) : options.TimeoutMilliseconds;
+        options.Protocol = Read("PROTOCOL") switch
+        {
+            null => options.Protocol,
+            "grpc" => OtlpExportProtocol.Grpc,
+            "http/protobuf" => OtlpExportProtocol.HttpProtobuf,
+            _ => throw new FormatException("The protocol must be grpc or http/protobuf."),
+        };
+
+        static string? Read(string name) =>
+            Environment.GetEnvironmentVariable($"OTEL_EXPORTER_OTLP_TRACES_{name}") is { Length: > 0 } value ? value : null;
+    }
 }

@@ -10,8 +10,10 @@ public sealed class TraceExportTests
 {
     private const string TraceId = "4bf92f3577b34da6a3ce929d0e0e4736";
 
-    [Fact]
-    public async Task Traces_are_exported_to_the_collector()
+    [Theory]
+    [InlineData("OTEL_EXPORTER_OTLP", "", "/v1/traces")]
+    [InlineData("OTEL_EXPORTER_OTLP_TRACES", "spans", "/spans")]
+    public async Task Traces_are_exported_to_the_collector(string prefix, string configuredPath, string path)
     {
         using var collector = new HttpListener();
         var address = $"http://127.0.0.1:{FreePort()}/";
@@ -26,8 +28,8 @@ public sealed class TraceExportTests
             _ => [],
             _ => new Dictionary<string, string>
             {
-                ["OTEL_EXPORTER_OTLP_ENDPOINT"] = address.Replace("//", "//user:hidden@", StringComparison.Ordinal),
-                ["OTEL_EXPORTER_OTLP_PROTOCOL"] = "http/protobuf",
+                [$"{prefix}_ENDPOINT"] = address.Replace("//", "//user:hidden@", StringComparison.Ordinal) + configuredPath,
+                [$"{prefix}_PROTOCOL"] = "http/protobuf",
                 ["OTEL_BSP_SCHEDULE_DELAY"] = "100",
             }
         );
@@ -45,9 +47,7 @@ public sealed class TraceExportTests
         var traceId = Convert.FromHexString(TraceId);
         await cluster.WaitUntilAsync("the collector has the trace", () =>
             Task.FromResult(
-                received.Any(r =>
-                    r.Path == "/v1/traces" && r.Body.AsSpan().IndexOf(traceId) >= 0 && r.Body.AsSpan().IndexOf("replicate"u8) >= 0
-                )
+                received.Any(r => r.Path == path && r.Body.AsSpan().IndexOf(traceId) >= 0 && r.Body.AsSpan().IndexOf("replicate"u8) >= 0)
             )
         );
         await Wait.ForAsync(() => cluster[0].Log.Should().Contain($"to {address.TrimEnd('/')}").And.NotContain("hidden"));
