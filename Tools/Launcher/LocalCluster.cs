@@ -24,6 +24,9 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
     private static readonly TimeSpan _probeTimeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan _probeInterval = TimeSpan.FromMilliseconds(100);
 
+    /// <summary>Twice the interval at which nodes report their status to each other.</summary>
+    private static readonly TimeSpan _reportDelay = TimeSpan.FromMilliseconds(500);
+
     private readonly List<LaunchedNode> _nodes = [];
     private StoredMembers? _stored;
     private Process? _command;
@@ -175,9 +178,23 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
 
         using var http = new HttpClient(handler) { Timeout = _probeTimeout };
         var start = Stopwatch.GetTimestamp();
+        var hasTokens = false;
         foreach (var node in _nodes)
         {
-            while (await FindWhyNotReadyAsync(node) is { } reason)
+            await WaitAsync(node, FindWhyNotReadyAsync);
+        }
+
+        foreach (var node in _nodes)
+        {
+            await WaitAsync(node, FindOutdatedViewAsync);
+        }
+
+        // A cluster with tokens does not show its nodes here, so their reports can only be given time to arrive.
+        await Task.Delay(hasTokens && _nodes.Count > 1 ? _reportDelay : TimeSpan.Zero, stop);
+
+        async Task WaitAsync(LaunchedNode node, Func<LaunchedNode, Task<string?>> findProblem)
+        {
+            while (await ProbeAsync(findProblem(node)) is { } reason)
             {
                 await Task.Delay(_probeInterval, stop);
                 if (_nodes.Find(other => other.Exited.IsCompleted) is { } exited)
@@ -194,10 +211,15 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
 
         async Task<string?> FindWhyNotReadyAsync(LaunchedNode node)
         {
+            using var response = await http.GetAsync(new Uri($"{plan.UrlOf(node.Id)}/health/ready"), stop);
+            return response.IsSuccessStatusCode ? null : await response.Content.ReadAsStringAsync(stop);
+        }
+
+        static async Task<string?> ProbeAsync(Task<string?> probe)
+        {
             try
             {
-                using var response = await http.GetAsync(new Uri($"{plan.UrlOf(node.Id)}/health/ready"), stop);
-                return response.IsSuccessStatusCode ? await FindOldAddressAsync(node) : await response.Content.ReadAsStringAsync(stop);
+                return await probe;
             }
             catch (Exception e)
                 when (e is HttpRequestException or SocketException or TaskCanceledException { InnerException: TimeoutException })
@@ -206,16 +228,27 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
             }
         }
 
-        // Tools and clients learn the addresses from the nodes. A cluster with tokens does not show them here.
-        async Task<string?> FindOldAddressAsync(LaunchedNode node)
+        // Tools and clients learn the addresses and the state of all nodes from one of them, which gets reports from the others.
+        async Task<string?> FindOutdatedViewAsync(LaunchedNode node)
         {
             using var response = await http.GetAsync(new Uri($"{plan.UrlOf(node.Id)}/cluster"), stop);
-            var members = response.IsSuccessStatusCode
-                ? (await response.Content.ReadFromJsonAsync(ApiJsonContext.Default.ClusterStatus, stop))!.Nodes
-                : [];
-            return members.FirstOrDefault(m => m.Id <= plan.NodeCount && m.Address != plan.UrlOf(m.Id)) is { } moved
-                ? $"It still has the address {moved.Address} for node {moved.Id}."
-                : null;
+            if (!response.IsSuccessStatusCode)
+            {
+                hasTokens = true;
+                return null;
+            }
+
+            var members = (await response.Content.ReadFromJsonAsync(ApiJsonContext.Default.ClusterStatus, stop))!.Nodes;
+            return plan
+                .Ids.Select(id =>
+                    members.FirstOrDefault(member => member.Id == id) switch
+                    {
+                        { } moved when moved.Address != plan.UrlOf(id) => $"It still has the address {moved.Address} for node {id}.",
+                        { Reachable: true, Status.Ready: true } => null,
+                        _ => $"It does not see node {id} as ready; the log of that node is {plan.Folder.LogOf(id)}.",
+                    }
+                )
+                .FirstOrDefault(reason => reason is not null);
         }
     }
 

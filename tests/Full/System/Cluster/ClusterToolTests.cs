@@ -141,6 +141,21 @@ public sealed class ClusterToolTests : IDisposable
     }
 
     [Fact]
+    public async Task Every_node_sees_all_others_as_ready_when_a_grown_cluster_is_announced()
+    {
+        await ShouldExitAsync(Start("0", "--", "true"), 0);
+
+        await StartReadyAsync("1");
+
+        using var http = new HttpClient();
+        foreach (var id in (int[])[0, 1])
+        {
+            var nodes = JsonElement.Parse(await http.GetStringAsync(new Uri($"{UrlOf(id)}/cluster"))).GetProperty("nodes");
+            nodes.EnumerateArray().Select(node => node.GetProperty("status").GetProperty("ready").GetBoolean()).Should().Equal(true, true);
+        }
+    }
+
+    [Fact]
     public async Task Master_with_a_larger_n_says_that_the_other_nodes_are_no_members_yet()
     {
         await ShouldExitAsync(Start("0", "--", "true"), 0);
