@@ -24,6 +24,7 @@ internal static partial class NodeProcess
         var threadsMin = SpareThreads + settings.Database.QueryThreads.CountMax + settings.Database.CompilerThreads.CountMax;
         ThreadPool.SetMinThreads(threadsMin, threadsMin);
         HostSystem.Current.ReturnLargeBlocks();
+        AvailableMemory.LeaveRoomForSqlite();
         PrivateFiles.RestrictNewFiles();
         try
         {

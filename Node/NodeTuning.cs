@@ -1,5 +1,7 @@
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Database;
+using DistDb.Node.Platform;
+using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Settings;
 
@@ -24,8 +26,20 @@ internal sealed record NodeTuning(HttpLimits Http, ReplicationOptions Replicatio
     /// <exception cref="SettingsException">A value is invalid.</exception>
     public NodeTuning Complete(string? extensions)
     {
-        Http.Check();
+        var http = Http.Complete();
         var loaded = string.IsNullOrEmpty(extensions) ? SqliteExtensions.None : SqliteExtensions.Read(extensions);
-        return this with { Database = Database with { BusyTimeout = Replication.RequestTimeout, Extensions = loaded } };
+        return this with
+        {
+            Http = http,
+            Replication = Replication with { Raft = FitToMemory(Replication.Raft) },
+            Database = Database with { BusyTimeout = Replication.RequestTimeout, Extensions = loaded },
+        };
     }
+
+    /// <summary>For a follower that catches up, the leader reads a whole window of messages at once, and each may be large.</summary>
+    private static RaftOptions FitToMemory(RaftOptions raft) =>
+        raft with
+        {
+            InflightMessagesMax = AvailableMemory.Count(bytesEach: 48 << 20, countMin: 4, raft.InflightMessagesMax),
+        };
 }

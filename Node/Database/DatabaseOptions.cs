@@ -47,28 +47,28 @@ internal sealed record DatabaseOptions
 
     /// <summary>
     /// Maximum size in bytes of a row, and of a result that is held in memory, which is the result of <c>RETURNING</c> or of a query with a
-    /// row limit. The default is 64 MiB, which a small machine can hold several times over.
+    /// row limit. The default is 64 MiB, or less if memory is scarce, but always more than the largest request.
     /// </summary>
-    public long ResultBytesMax { get; init; } = 64 * 1024 * 1024;
+    public long ResultBytesMax { get; init; } = AvailableMemory.Part(32, 64 * 1024 * 1024);
 
     /// <summary>Maximum bytes of each database, if this node is the leader. Default 0, for no limit.</summary>
     public long DatabaseBytesMax { get; init; }
 
     /// <summary>
-    /// Maximum bytes that SQLite may allocate for a client's statement, including cached pages. Default 256 MiB, twice the largest value.
-    /// Sorting and temporary tables use files instead. The limit is enforced only on the node that executes a write first, so replicas
-    /// cannot differ.
+    /// Maximum bytes that SQLite may allocate for a client's statement, including cached pages. Default 256 MiB, twice the largest value,
+    /// or less if memory is scarce. Sorting and temporary tables use files instead. The limit is enforced only on the node that executes a
+    /// write first, so replicas cannot differ.
     /// </summary>
     public long StatementMemoryBytesMax
     {
         get;
-        init => (field, QueryMemory) = (value, new(LargestQueriesMax * value));
+        init => (field, QueryMemory) = (value, CreateQueryMemory(value));
     } = DefaultStatementMemoryBytes;
 
     /// <summary>
     /// The memory of all running queries together, with a share for each database. Copies of the options share this object.
     /// </summary>
-    internal SharedLimit QueryMemory { get; private init; } = new(LargestQueriesMax * DefaultStatementMemoryBytes);
+    internal SharedLimit QueryMemory { get; private init; } = CreateQueryMemory(DefaultStatementMemoryBytes);
 
     /// <summary>Queries take that memory in steps, 4 MiB by default. The first step is free, so that ordinary queries never fail.</summary>
     internal long QueryMemoryStepBytes => StatementMemoryBytesMax / 64;
@@ -196,7 +196,7 @@ internal sealed record DatabaseOptions
     /// Databases are closed if SQLite uses more memory than this: a fifth of what the machine or container gives the process. Most of it
     /// is for schemas and compiled statements, of which each connection keeps up to <see cref="StatementCacheSize"/>.
     /// </summary>
-    internal static long OpenMemoryBytesMax { get; } = Math.Max(64 * 1024 * 1024, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 5);
+    internal static long OpenMemoryBytesMax { get; } = Math.Max(64 * 1024 * 1024, AvailableMemory.Bytes / 5);
 
     /// <summary>The memory that an open database with a few tables needs, including the pages of its last writes.</summary>
     internal const long OpenDatabaseBytes = 192 * 1024;
@@ -215,9 +215,13 @@ internal sealed record DatabaseOptions
     /// <summary>A writer's cache alone has 8 MiB.</summary>
     private const long StatementMemoryBytesMin = 16 << 20;
 
-    private const long DefaultStatementMemoryBytes = 2L * ValueBytesMax;
+    private static long DefaultStatementMemoryBytes => Math.Max(StatementMemoryBytesMin, AvailableMemory.Part(12, 2L * ValueBytesMax));
 
     private static int DefaultReaderCount => Math.Max(4, 2 * Environment.ProcessorCount);
+
+    /// <summary>If memory is scarce, a database's share is still enough for one query that uses all of its memory.</summary>
+    private static SharedLimit CreateQueryMemory(long statementBytes) =>
+        new(Math.Clamp(AvailableMemory.Bytes / 3, 2 * statementBytes, LargestQueriesMax * statementBytes));
 
     /// <summary>
     /// Three clients can each use their full number of threads. Further clients get at least one thread each, until all threads are in use.

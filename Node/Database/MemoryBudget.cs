@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database;
 
@@ -14,13 +15,19 @@ namespace DistDb.Node.Database;
 /// </param>
 internal sealed class MemoryBudget(long bytesMax, long freeBytes = 0)
 {
-    /// <summary>Eight of the largest requests.</summary>
-    public const long DefaultBytesMax = 128 << 20;
-
     /// <summary>
     /// A node's <see cref="FreeBytes"/>. Most requests need less, so they work regardless of what other clients do, and take no lock.
     /// </summary>
     public const long NodeFreeBytes = 32 << 10;
+
+    /// <summary>The default limit, at most eight of the largest requests. Buffered data takes several times its size.</summary>
+    public static long DefaultBytesMax { get; } = AvailableMemory.Part(16, 128 << 20);
+
+    /// <summary>
+    /// The default size of the largest request or transaction. A write takes about twenty times its size on the leader, and must also fit
+    /// on every follower, which cannot refuse it.
+    /// </summary>
+    public static long DefaultRequestBytesMax { get; } = AvailableMemory.Part(64, 16 << 20);
 
     /// <summary>The error if a request or transaction gets no memory before it has any effect.</summary>
     public static Failure Exhausted { get; } = ExhaustedBut("Nothing was done; try again in a moment.");

@@ -80,8 +80,8 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
     public static Failure NoSharedMemory { get; } =
         new(
             FailureCode.Overloaded,
-            "Running queries have used up this node's memory for statements (four times --statement-memory), or this database's share "
-                + "of it. Nothing was done; try again in a moment."
+            "Running queries have used up this node's memory for statements (up to four times --statement-memory), or this database's "
+                + "share of it. Nothing was done; try again in a moment."
         );
 
     /// <summary>The limits for allocations of the calling thread, or null.</summary>

@@ -51,8 +51,8 @@ internal sealed record TransactionLimits
     /// </summary>
     public int StatementsMax { get; init; } = 100_000;
 
-    /// <summary>Maximum bytes of SQL and parameters of an interactive transaction. Default 16 MiB, the largest request.</summary>
-    public long BytesMax { get; init; } = 16 << 20;
+    /// <summary>Maximum bytes of SQL and parameters of an interactive transaction. Default: those of the largest request.</summary>
+    public long BytesMax { get; init; } = MemoryBudget.DefaultRequestBytesMax;
 
     /// <summary>
     /// Maximum bytes of rows that a statement returns after the first write. With the default <see cref="Memory"/>, the memory budget runs

@@ -1,3 +1,4 @@
+using DistDb.Node.Platform;
 using DistDb.Node.Settings;
 
 namespace DistDb.Node.Replication;
@@ -12,9 +13,9 @@ internal sealed record WriteOptions
 
     /// <summary>
     /// Maximum bytes of SQL and parameters of a node's pending writes; more are rejected as <c>overloaded</c>. Default 128 MiB, eight of
-    /// the largest requests.
+    /// the largest requests, or less if memory is scarce.
     /// </summary>
-    public long PendingBytesMax { get; init; } = 128 << 20;
+    public long PendingBytesMax { get; init; } = AvailableMemory.Part(48, 128 << 20);
 
     /// <summary>
     /// Bytes of writes that a node sends to the leader before it waits for results; each database may always send one write, or a

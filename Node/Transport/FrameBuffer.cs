@@ -3,6 +3,7 @@ using System.Buffers;
 namespace DistDb.Node.Transport;
 
 /// <summary>Receives the messages of a connection, one after another. Reuses its memory, unless a message was large.</summary>
+/// <remarks>Large buffers are not pooled, because the pool would keep one of each size for each thread.</remarks>
 internal sealed class FrameBuffer : IDisposable
 {
     private const int BytesMin = 4096;
@@ -20,9 +21,10 @@ internal sealed class FrameBuffer : IDisposable
     {
         if (WrittenCount == _bytes.Length)
         {
-            var larger = ArrayPool<byte>.Shared.Rent(2 * _bytes.Length);
+            var size = 2 * _bytes.Length;
+            var larger = size > PeerFrames.KeptBytesMax ? GC.AllocateUninitializedArray<byte>(size) : ArrayPool<byte>.Shared.Rent(size);
             Written.CopyTo(larger);
-            ArrayPool<byte>.Shared.Return(_bytes);
+            Release();
             _bytes = larger;
         }
 
@@ -38,15 +40,22 @@ internal sealed class FrameBuffer : IDisposable
         WrittenCount = 0;
         if (_bytes.Length > PeerFrames.KeptBytesMax)
         {
-            ArrayPool<byte>.Shared.Return(_bytes);
             _bytes = ArrayPool<byte>.Shared.Rent(BytesMin);
         }
     }
 
     public void Dispose()
     {
-        ArrayPool<byte>.Shared.Return(_bytes);
+        Release();
         _bytes = [];
         WrittenCount = 0;
+    }
+
+    private void Release()
+    {
+        if (_bytes.Length <= PeerFrames.KeptBytesMax)
+        {
+            ArrayPool<byte>.Shared.Return(_bytes);
+        }
     }
 }

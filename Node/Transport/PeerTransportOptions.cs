@@ -68,9 +68,9 @@ internal sealed record PeerTransportOptions
 
     /// <summary>
     /// Maximum bytes of bulky messages in transit to each peer; a single one may exceed it. Further ones are dropped. Default 32 MiB: the
-    /// largest write, and several times what snapshots and other writes need.
+    /// largest write, and several times what snapshots and other writes need. Less if memory is scarce.
     /// </summary>
-    public long BulkBytesMax { get; init; } = 32 << 20;
+    public long BulkBytesMax { get; init; } = AvailableMemory.Part(24, 32 << 20);
 
     /// <summary>Maximum time to send the queued messages of a connection that is no longer needed. Default 1 s.</summary>
     public TimeSpan FarewellTimeout { get; init; } = TimeSpan.FromSeconds(1);

@@ -1,19 +1,24 @@
 using DistDb.Node.Database;
+using DistDb.Node.Platform;
 using DistDb.Node.Settings;
 
 namespace DistDb.Node.Api.Pipeline;
 
 /// <summary>Limits of a node's HTTP API. Requests and connections beyond them are rejected.</summary>
+/// <remarks>The defaults that take memory are smaller if there is little <see cref="AvailableMemory"/>.</remarks>
 internal sealed record HttpLimits
 {
+    /// <summary>The highest <see cref="BodyBytesMax"/>, because a write must fit into one message between nodes.</summary>
+    public const long BodyBytesLimit = 64 << 20;
+
     /// <summary>Maximum bytes of a request body. Default 16 MiB.</summary>
-    public long BodyBytesMax { get; init; } = 16 << 20;
+    public long BodyBytesMax { get; init; } = MemoryBudget.DefaultRequestBytesMax;
 
     /// <summary>Maximum number of concurrent requests to <c>/query</c> and <c>/databases</c>. Default 4096.</summary>
-    public int RequestsMax { get; init; } = 4096;
+    public int RequestsMax { get; init; } = AvailableMemory.Count(bytesEach: 256 << 10, 64, 4096);
 
     /// <summary>Maximum number of client connections. Default 10,000.</summary>
-    public int ConnectionsMax { get; init; } = 10_000;
+    public int ConnectionsMax { get; init; } = AvailableMemory.Count(bytesEach: 96 << 10, 256, 10_000);
 
     /// <summary>Maximum number of connections from one address, except from this machine. Default 0, for half of all.</summary>
     public int ConnectionsPerAddressMax { get; init; }
@@ -39,7 +44,7 @@ internal sealed record HttpLimits
                 "--max-body",
                 SettingGroup.Limits,
                 "Maximum size of a request body in bytes.",
-                SettingValues.Bytes(1 << 10, 64 << 20),
+                SettingValues.Bytes(1 << 10, BodyBytesLimit),
                 options => options.BodyBytesMax,
                 (options, value) => options with { BodyBytesMax = value }
             )
@@ -86,16 +91,16 @@ internal sealed record HttpLimits
                 (options, value) => options with { ShutdownDelay = value }
             );
 
-    /// <summary>Checks what the range of a single setting cannot.</summary>
+    /// <summary>
+    /// Checks what the range of a single setting cannot. A default memory limit that was reduced grows to fit the largest request, so that
+    /// the same options work on every machine.
+    /// </summary>
     /// <exception cref="SettingsException">The limits do not fit together.</exception>
-    public void Check()
-    {
-        if (RequestMemoryBytes / 2 < BodyBytesMax)
-        {
-            throw new SettingsException(
-                $"--request-memory is {RequestMemoryBytes}; it must be at least twice --max-body, which is {BodyBytesMax}, "
-                    + "or one large request would displace those of all other clients."
-            );
-        }
-    }
+    public HttpLimits Complete() =>
+        RequestMemoryBytes / 2 >= BodyBytesMax ? this
+        : RequestMemoryBytes == MemoryBudget.DefaultBytesMax ? this with { RequestMemoryBytes = 2 * BodyBytesMax }
+        : throw new SettingsException(
+            $"--request-memory is {RequestMemoryBytes}; it must be at least twice --max-body, which is {BodyBytesMax}, "
+                + "or one large request would displace those of all other clients."
+        );
 }

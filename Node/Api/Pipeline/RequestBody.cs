@@ -29,11 +29,9 @@ internal static class RequestBody
     {
         // If the length is known, reserve the memory in advance. So of many large bodies some succeed, instead of all failing halfway.
         long counted = 0;
-        if (
-            context.Request.ContentLength is { } length
-            && !(length > context.Features.GetRequiredFeature<IHttpMaxRequestBodySizeFeature>().MaxRequestBodySize)
-        )
+        if (context.Request.ContentLength is { } length)
         {
+            RequireAllowed(context, length);
             Count(memory, length);
             counted = length;
         }
@@ -125,6 +123,25 @@ internal static class RequestBody
         }
 
         Count(memory, Math.Min(valueCount * ValueBytes, Math.Max(0, bytesMax - textBytes)));
+    }
+
+    /// <summary>
+    /// Refuses a body that is too large. ASP.NET Core would close the connection, and a client that is still sending would see a network
+    /// error instead of the reason. So it gets permission to discard a body that a node with more memory could have accepted.
+    /// </summary>
+    /// <exception cref="BadHttpRequestException">It is too large.</exception>
+    private static void RequireAllowed(HttpContext context, long length)
+    {
+        var size = context.Features.GetRequiredFeature<IHttpMaxRequestBodySizeFeature>();
+        if (length > size.MaxRequestBodySize)
+        {
+            if (!size.IsReadOnly && length <= HttpLimits.BodyBytesLimit)
+            {
+                size.MaxRequestBodySize = length;
+            }
+
+            throw new BadHttpRequestException("The request body is too large.", StatusCodes.Status413PayloadTooLarge);
+        }
     }
 
     private static void Count(MemoryReservation memory, long bytes)

@@ -1,3 +1,4 @@
+using DistDb.Node.Platform;
 using DistDb.Node.Settings;
 
 namespace DistDb.Node.Replication.Offline;
@@ -8,8 +9,10 @@ internal sealed record OfflineOptions
     /// <summary>The highest <see cref="OutboxBytesMax"/>. The node adds to that limit, which must not overflow.</summary>
     public const long OutboxBytesLimit = 1L << 40;
 
-    /// <summary>Maximum size of the outbox, which is also in memory. Default 128 MiB, about 150,000 small writes.</summary>
-    public long OutboxBytesMax { get; init; } = 128 << 20;
+    /// <summary>
+    /// Maximum size of the outbox, which is also in memory. Default 128 MiB, about 150,000 small writes, or less if memory is scarce.
+    /// </summary>
+    public long OutboxBytesMax { get; init; } = AvailableMemory.Part(16, 128 << 20);
 
     /// <summary>
     /// Whether later writes to a database may overtake a conflicting write. Default false, because they may depend on it.
