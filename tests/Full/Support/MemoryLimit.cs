@@ -1,9 +1,12 @@
+using System.Runtime.Versioning;
+
 namespace DistDb.Tests.Support;
 
 /// <summary>
 /// The memory limit of a container for one process: a child of this process's cgroup, if the machine allows one. Otherwise the process
 /// gets the limit that .NET would derive from that cgroup. Dispose it after the process has ended.
 /// </summary>
+[SupportedOSPlatform("linux")]
 internal sealed class MemoryLimit(long bytes) : IDisposable
 {
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-memory-");

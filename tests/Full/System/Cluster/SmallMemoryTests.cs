@@ -1,10 +1,12 @@
 using System.Collections.Concurrent;
+using System.Runtime.Versioning;
 using System.Text.Json;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Cluster;
 
 /// <summary>Nodes with default settings in a container of 256 MiB refuse what does not fit, and keep running.</summary>
+[SupportedOSPlatform("linux")]
 public sealed class SmallMemoryTests(ITestOutputHelper output) : IDisposable
 {
     private const int ClientCount = 6;
