@@ -162,11 +162,12 @@ internal static unsafe class CountedVfs
         var temporaryName = name == null ? NameTemporaryFile(vfs->Disk) : null;
         var hidesReadOnly = vfs->IsReadOnly && name != null && (flags & OpenMainDatabase) != 0;
         flags = hidesReadOnly ? (flags & ~Sqlite3.OpenReadWrite) | Sqlite3.OpenReadOnly : flags;
+        var hadRoom = false;
         int code;
         do
         {
             code = open(vfs->Original, temporaryName == null ? name : temporaryName + NamePaddingBytes, file, flags, outFlags);
-        } while (code != Sqlite3.Ok && TryFindRoomToOpen(vfs->Disk));
+        } while (code != Sqlite3.Ok && TryFindRoomToOpen(vfs->Disk, ref hadRoom));
 
         if (code != Sqlite3.Ok)
         {
@@ -248,17 +249,24 @@ internal static unsafe class CountedVfs
     }
 
     /// <summary>Even a read needs a little disk space to open a closed database, so any caller may release ballast for that.</summary>
-    private static bool TryFindRoomToOpen(DiskAccount disk) =>
-        disk.RefusesNewFiles() && (disk.TryShedBallast(isEssential: false) || DiskScope.Current.TryFindRoom(disk));
+    /// <param name="disk">The disk on which a call has just failed.</param>
+    /// <param name="hadRoom">Whether it had room after the previous attempt. If not, the room may have come just after this one.</param>
+    /// <returns>Whether to repeat the call.</returns>
+    private static bool TryFindRoomToOpen(DiskAccount disk, ref bool hadRoom)
+    {
+        (var isRepeated, hadRoom) = (hadRoom, !disk.RefusesNewFiles());
+        return hadRoom ? !isRepeated : disk.TryShedBallast(isEssential: false) || DiskScope.Current.TryFindRoom(disk);
+    }
 
     [UnmanagedCallersOnly]
     private static int MapShared(FileState** file, int region, int regionBytes, int extends, void** memory)
     {
+        var hadRoom = false;
         int code;
         do
         {
             code = (*file)->Original->MapShared(file, region, regionBytes, extends, memory);
-        } while (code is CannotEnlargeIndex or CannotOpenIndex && TryFindRoomToOpen((*file)->Vfs->Disk));
+        } while (code is CannotEnlargeIndex or CannotOpenIndex && TryFindRoomToOpen((*file)->Vfs->Disk, ref hadRoom));
 
         return code;
     }
