@@ -8,6 +8,7 @@ using DistDb.Node.Telemetry;
 using DistDb.Tests.Support;
 using DistDb.Tools;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+using Microsoft.Data.Sqlite;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
@@ -52,6 +53,36 @@ public sealed class EmbeddedNodeTests : IDisposable
         (await ReadAsync(connection, "SELECT count(*) FROM notes")).Should().Be(2L);
         var health = await app.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync();
         health.Status.Should().Be(HealthStatus.Healthy);
+    }
+
+    [Fact]
+    public async Task The_files_of_stopped_applications_are_complete()
+    {
+        const int Rows = 200;
+        using (var first = await StartAsync(0, 2))
+        using (var second = await StartAsync(1, 2))
+        {
+            await using (var connection = await OpenAsync(first))
+            {
+                await RunAsync(connection, "CREATE TABLE notes(id INTEGER PRIMARY KEY)");
+                for (var i = 0; i < Rows; i++)
+                {
+                    await RunAsync(connection, "INSERT INTO notes DEFAULT VALUES");
+                }
+            }
+
+            await Task.WhenAll(first.StopAsync(), second.StopAsync());
+        }
+
+        _folder.GetFiles("*.db-wal", SearchOption.AllDirectories).Should().BeEmpty();
+        foreach (var id in (int[])[0, 1])
+        {
+            var path = Path.Combine(_folder.FullName, $"node-{id}", "databases", "main.db");
+            await using var file = new SqliteConnection($"Data Source={path};Pooling=False");
+            await file.OpenAsync();
+            await using var count = new SqliteCommand("SELECT count(*) FROM notes", file);
+            (await count.ExecuteScalarAsync()).Should().Be(Rows);
+        }
     }
 
     [Fact]
