@@ -14,7 +14,7 @@ internal sealed class S3Provider : IObjectStoreProvider
     {
         try
         {
-            return new S3Store(location, new AmazonS3Client(Configure(location)), time);
+            return new S3Store(location, new AmazonS3Client(Configure(location)), time) { UsesDefaultCredentials = true };
         }
         catch (Exception e) when (e is not ObjectStoreException)
         {

@@ -15,8 +15,6 @@ internal sealed class S3Store(ObjectLocation location, IAmazonS3 client, TimePro
     /// <summary>Much more than the locks and the test objects have.</summary>
     private const int SmallObjectBytesMax = 64 << 10;
 
-    private static readonly HttpStatusCode[] _missingStatuses = [HttpStatusCode.NotFound];
-
     /// <summary>If several clients write an object at the same time, Amazon S3 also responds with a conflict.</summary>
     private static readonly HttpStatusCode[] _changedStatuses =
     [
@@ -25,12 +23,41 @@ internal sealed class S3Store(ObjectLocation location, IAmazonS3 client, TimePro
         HttpStatusCode.NotFound,
     ];
 
+    private volatile bool _sendsPartChecksums = client.Config.RequestChecksumCalculation == RequestChecksumCalculation.WHEN_SUPPORTED;
+
+    /// <summary>Whether the client finds its credentials by itself; see <see cref="S3Credentials"/>.</summary>
+    public bool UsesDefaultCredentials { get; init; }
+
     public override TimeSpan Timeout { get; } = client.Config.Timeout ?? DefaultTimeout;
 
     public override void Dispose() => client.Dispose();
 
     public override ObjectUpload BeginUpload(string name, long bytesExpected, TimeSpan outageMax) =>
-        new S3Upload(this, name, bytesExpected, outageMax);
+        new S3Upload(this, name, bytesExpected, outageMax, _sendsPartChecksums);
+
+    public override async Task CheckUploadInPartsAsync(string name, byte[] content, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await UploadAsync(_sendsPartChecksums).ConfigureAwait(false);
+        }
+        catch (ObjectStoreException e) when (_sendsPartChecksums && e is { IsTransient: false, IsDenial: false })
+        {
+            // Stores that lack a checksum of the whole object refuse different requests, with different errors.
+            await UploadAsync(sendsChecksums: false).ConfigureAwait(false);
+            _sendsPartChecksums = false;
+        }
+
+        async Task UploadAsync(bool sendsChecksums)
+        {
+            var upload = new S3Upload(this, name, content.Length, outageMax: TimeSpan.Zero, sendsChecksums) { AlwaysUsesParts = true };
+            await using (upload.ConfigureAwait(false))
+            {
+                await upload.WriteAsync(content, cancellationToken).ConfigureAwait(false);
+                await upload.CompleteAsync(cancellationToken).ConfigureAwait(false);
+            }
+        }
+    }
 
     public override async Task<List<(string Name, long? Bytes)>> ListWithSizesAsync(string start, CancellationToken cancellationToken)
     {
@@ -68,46 +95,41 @@ internal sealed class S3Store(ObjectLocation location, IAmazonS3 client, TimePro
         return found;
     }
 
-    public override async Task<ObjectDescription?> FindAsync(string name, CancellationToken cancellationToken)
-    {
-        var found = await OrNullAsync(
-                token =>
-                    client.GetObjectMetadataAsync(
-                        new()
-                        {
-                            BucketName = Location.Bucket,
-                            Key = Location.KeyOf(name),
-                            ChecksumMode = ChecksumMode.ENABLED,
-                        },
-                        token
-                    ),
-                _missingStatuses,
-                cancellationToken
-            )
-            .ConfigureAwait(false);
-        return found is null ? null : new(found.ContentLength, found.ETag, ObjectDescription.ReadChecksum(found.ChecksumCRC32));
-    }
-
-    public override Task<(byte[] Content, string ETag)?> ReadAsync(string name, CancellationToken cancellationToken) =>
-        CallAsync<(byte[], string)?>(
+    public override Task<ObjectDescription?> FindAsync(string name, CancellationToken cancellationToken) =>
+        UnlessMissingAsync<ObjectDescription?>(
+            name,
             async token =>
             {
-                try
+                var request = new GetObjectMetadataRequest
                 {
-                    using var response = await client
-                        .GetObjectAsync(new() { BucketName = Location.Bucket, Key = Location.KeyOf(name) }, token)
-                        .ConfigureAwait(false);
+                    BucketName = Location.Bucket,
+                    Key = Location.KeyOf(name),
+                    ChecksumMode = ChecksumMode.ENABLED,
+                };
+                var found = await client.GetObjectMetadataAsync(request, token).ConfigureAwait(false);
 
-                    // It cannot grow, so a larger object is an invalid response.
-                    using var content = new MemoryStream(new byte[SmallObjectBytesMax]);
-                    content.SetLength(0);
-                    await response.ResponseStream.CopyToAsync(content, token).WaitAsync(Timeout, token).ConfigureAwait(false);
-                    return (content.ToArray(), response.ETag);
-                }
-                catch (AmazonS3Exception e) when (e.StatusCode == HttpStatusCode.NotFound && e.ErrorCode != "NoSuchBucket")
-                {
-                    return null;
-                }
+                // For an object of several parts, whose ETag has a suffix, some stores send a checksum of the parts' checksums without
+                // saying so.
+                var isOfWhole = found.ChecksumType == ChecksumType.FULL_OBJECT || !found.ETag.Contains('-', StringComparison.Ordinal);
+                return new(found.ContentLength, found.ETag, isOfWhole ? ObjectDescription.ReadChecksum(found.ChecksumCRC32) : null);
+            },
+            cancellationToken
+        );
+
+    public override Task<(byte[] Content, string ETag)?> ReadAsync(string name, CancellationToken cancellationToken) =>
+        UnlessMissingAsync<(byte[], string)?>(
+            name,
+            async token =>
+            {
+                using var response = await client
+                    .GetObjectAsync(new() { BucketName = Location.Bucket, Key = Location.KeyOf(name) }, token)
+                    .ConfigureAwait(false);
+
+                // It cannot grow, so a larger object is an invalid response.
+                using var content = new MemoryStream(new byte[SmallObjectBytesMax]);
+                content.SetLength(0);
+                await response.ResponseStream.CopyToAsync(content, token).WaitAsync(Timeout, token).ConfigureAwait(false);
+                return (content.ToArray(), response.ETag);
             },
             cancellationToken
         );
@@ -141,16 +163,16 @@ internal sealed class S3Store(ObjectLocation location, IAmazonS3 client, TimePro
     {
         var request = PutRequest(name, content, content.Length);
         (request.IfMatch, request.IfNoneMatch) = (expected, expected is null ? "*" : null);
-        var written = await OrNullAsync(token => client.PutObjectAsync(request, token), _changedStatuses, cancellationToken)
-            .ConfigureAwait(false);
-        if (written is not null)
+        try
         {
-            return written.ETag;
+            return (await CallAsync(token => client.PutObjectAsync(request, token), cancellationToken).ConfigureAwait(false)).ETag;
         }
-
-        // If the response to the first attempt was lost, the client's second attempt fails because the first succeeded.
-        var stored = await ReadAsync(name, cancellationToken).ConfigureAwait(false);
-        return stored is { } current && current.Content.AsSpan().SequenceEqual(content) ? current.ETag : null;
+        catch (ObjectStoreException e) when (HasStatus(e, _changedStatuses))
+        {
+            // If the response to the first attempt was lost, the client's second attempt fails because the first succeeded.
+            var stored = await ReadAsync(name, cancellationToken).ConfigureAwait(false);
+            return stored is { } current && current.Content.AsSpan().SequenceEqual(content) ? current.ETag : null;
+        }
     }
 
     public override Task DeleteAsync(string name, CancellationToken cancellationToken) =>
@@ -207,27 +229,35 @@ internal sealed class S3Store(ObjectLocation location, IAmazonS3 client, TimePro
         error switch
         {
             ObjectStoreException => null,
-            AmazonServiceException e => new(
-                $"{Location}: {DescribeError(e)}",
-                // Without a status, the client received no valid response.
-                e.StatusCode
-                    is 0
-                        or HttpStatusCode.RequestTimeout
-                        or HttpStatusCode.TooManyRequests
-                        or >= HttpStatusCode.InternalServerError
-                    && e.StatusCode != HttpStatusCode.NotImplemented,
-                e
-            ),
-            AmazonClientException e when e.Message.Contains("credentials", StringComparison.OrdinalIgnoreCase) => new(
-                $"{Location}: there are no credentials. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE",
-                isTransient: false,
-                e
-            ),
+            AmazonServiceException e => new($"{Location}: {DescribeError(e)}", IsTransient(e), e)
+            {
+                IsDenial = e.StatusCode == HttpStatusCode.Forbidden,
+            },
             AmazonClientException or HttpRequestException or IOException => new($"{Location}: {error.Message}", isTransient: true, error),
             OperationCanceledException or TimeoutException => new($"{Location}: the store does not respond", isTransient: true, error),
 
             // The client does not check responses before it parses them, so it can throw anything. That must not stop the node.
             _ => new($"{Location}: the store sent an invalid response ({error.Message})", isTransient: true, error),
+        };
+
+    /// <summary>Whether the store has responded with one of some statuses about an object, and not about its bucket.</summary>
+    private static bool HasStatus(ObjectStoreException error, params ReadOnlySpan<HttpStatusCode> statuses) =>
+        error.InnerException is AmazonS3Exception { ErrorCode: not "NoSuchBucket" } e && statuses.Contains(e.StatusCode);
+
+    private static bool IsTransient(AmazonServiceException e) =>
+        e switch
+        {
+            // The status says nothing about these. A slow completion reports its failure after the status 200, a slow request gets 400,
+            // and one that coincides with another gets 409.
+            { ErrorCode: "InternalError" or "ServiceUnavailable" or "SlowDown" or "RequestTimeout" or "OperationAborted" } => true,
+            { StatusCode: HttpStatusCode.NotImplemented } => false,
+
+            // Without a status, the client received no valid response.
+            _ => e.StatusCode
+                is 0
+                    or HttpStatusCode.RequestTimeout
+                    or HttpStatusCode.TooManyRequests
+                    or >= HttpStatusCode.InternalServerError,
         };
 
     private static string DescribeError(AmazonServiceException e) =>
@@ -240,28 +270,39 @@ internal sealed class S3Store(ObjectLocation location, IAmazonS3 client, TimePro
             _ => $"{e.Message.TrimEnd('.')} (HTTP {(int)e.StatusCode})",
         };
 
-    /// <summary>Calls the client, and returns null if the response has one of the given statuses.</summary>
-    private Task<T?> OrNullAsync<T>(Func<CancellationToken, Task<T>> call, HttpStatusCode[] nulls, CancellationToken cancellationToken)
-        where T : class =>
-        CallAsync<T?>(
-            async token =>
+    /// <summary>Reads an object, and returns null if it does not exist.</summary>
+    private async Task<T?> UnlessMissingAsync<T>(string name, Func<CancellationToken, Task<T>> read, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await CallAsync(read, cancellationToken).ConfigureAwait(false);
+        }
+        catch (ObjectStoreException e) when (HasStatus(e, HttpStatusCode.NotFound))
+        {
+            return default;
+        }
+        catch (ObjectStoreException e) when (e.IsDenial)
+        {
+            // Amazon S3 admits that an object is missing only to those who may list the bucket, and a policy for a prefix may not count.
+            if (!(await ListAsync(name, cancellationToken).ConfigureAwait(false)).Contains(name))
             {
-                try
-                {
-                    return await call(token).ConfigureAwait(false);
-                }
-                catch (AmazonS3Exception e) when (nulls.Contains(e.StatusCode) && e.ErrorCode != "NoSuchBucket")
-                {
-                    return null;
-                }
-            },
-            cancellationToken
-        );
+                return default;
+            }
+        }
+
+        // Another node may have created the object between the two requests.
+        return await CallAsync(read, cancellationToken).ConfigureAwait(false);
+    }
 
     private async Task<T> CallAsync<T>(Func<CancellationToken, Task<T>> call, CancellationToken cancellationToken)
     {
         try
         {
+            if (UsesDefaultCredentials)
+            {
+                await S3Credentials.RequireAsync(Location, Timeout, cancellationToken).ConfigureAwait(false);
+            }
+
             return await call(cancellationToken).ConfigureAwait(false);
         }
         catch (Exception e) when (Translate(e) is { } translated)

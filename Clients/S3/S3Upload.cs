@@ -7,9 +7,10 @@ namespace DistDb.S3;
 
 /// <summary>
 /// Uploads an object in parts, each of which is kept in memory until it is stored. If the store fails, the upload continues with this part
-/// later. The parameters are those of <see cref="ObjectStore.BeginUpload"/>.
+/// later. Most parameters are those of <see cref="ObjectStore.BeginUpload"/>. With <paramref name="sendsChecksums"/>, the store computes a
+/// checksum of the whole object from those of its parts.
 /// </summary>
-internal sealed class S3Upload(S3Store store, string name, long bytesExpected, TimeSpan outageMax) : ObjectUpload
+internal sealed class S3Upload(S3Store store, string name, long bytesExpected, TimeSpan outageMax, bool sendsChecksums) : ObjectUpload
 {
     /// <summary>Smaller parts would need more requests. The minimum of the protocol is 5 MiB.</summary>
     private const int PartBytesMin = 8 << 20;
@@ -31,6 +32,9 @@ internal sealed class S3Upload(S3Store store, string name, long bytesExpected, T
     private long _bytes;
     private bool _isCompleted;
     private ObjectStoreException? _failure;
+
+    /// <summary>Whether even a small object is sent as a part.</summary>
+    public bool AlwaysUsesParts { get; init; }
 
     public override bool CanRead => false;
 
@@ -69,7 +73,7 @@ internal sealed class S3Upload(S3Store store, string name, long bytesExpected, T
 
     public override async Task<long> CompleteAsync(CancellationToken cancellationToken)
     {
-        if (_uploadId is null)
+        if (_uploadId is null && !AlwaysUsesParts)
         {
             await RetryAsync(
                     (client, token) => client.PutObjectAsync(store.PutRequest(name, _part.GetBuffer(), (int)_part.Length), token),
@@ -150,20 +154,23 @@ internal sealed class S3Upload(S3Store store, string name, long bytesExpected, T
                             PartSize = _part.Length,
                             InputStream = new MemoryStream(_part.GetBuffer(), 0, (int)_part.Length, writable: false),
                             UseChunkEncoding = false,
+                            DisableDefaultChecksumValidation = !sendsChecksums,
                         },
                         token
                     ),
                 cancellationToken
             )
             .ConfigureAwait(false);
-        _parts.Add(new(stored) { PartNumber = number });
+
+        // MinIO finds the parts of an upload with checksums only if the completion repeats those.
+        _parts.Add(new(stored, copyChecksums: sendsChecksums) { PartNumber = number });
         _part.SetLength(0);
     }
 
     private async Task<string> BeginAsync(IAmazonS3 client, CancellationToken cancellationToken)
     {
         var request = new InitiateMultipartUploadRequest { BucketName = store.Location.Bucket, Key = store.Location.KeyOf(name) };
-        if (client.Config.RequestChecksumCalculation == Amazon.Runtime.RequestChecksumCalculation.WHEN_SUPPORTED)
+        if (sendsChecksums)
         {
             // By default, the store would provide only a checksum of the parts' checksums.
             (request.ChecksumAlgorithm, request.ChecksumType) = (ChecksumAlgorithm.CRC32, ChecksumType.FULL_OBJECT);

@@ -155,9 +155,16 @@ internal sealed record BackupSource(string Location, string? Older = null)
         var location = ObjectLocation.TryParse(from)
             ?? throw new FileNotFoundException($"\"{from}\" is not valid; use s3://bucket/prefix.");
         using var bucket = OpenBucket(location);
-        if (location.Prefix.Length > 0 && await bucket.FindAsync(location.Prefix, cancellation) is not null)
+        try
         {
-            return null;
+            if (location.Prefix.Length > 0 && await bucket.FindAsync(location.Prefix, cancellation) is not null)
+            {
+                return null;
+            }
+        }
+        catch (ObjectStoreException e) when (e.IsDenial && BackupName.TryParse(Path.GetFileName(location.Prefix)) is null)
+        {
+            // A policy for "bucket/p/*" does not include the key "p" itself. If the directory is forbidden too, its listing says so.
         }
 
         var keys = await bucket.ListAsync(location.KeyOf(BackupName.Start), cancellation);

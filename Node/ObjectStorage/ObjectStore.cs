@@ -35,6 +35,12 @@ internal abstract class ObjectStore(ObjectLocation location, TimeProvider time) 
     /// <param name="outageMax">How long the store may fail before the upload is given up.</param>
     public abstract ObjectUpload BeginUpload(string name, long bytesExpected, TimeSpan outageMax);
 
+    /// <summary>
+    /// Uploads a small object with the requests of a large one. Call it before the first large upload, because it also finds out whether
+    /// the store accepts checksums in those requests.
+    /// </summary>
+    public abstract Task CheckUploadInPartsAsync(string name, byte[] content, CancellationToken cancellationToken);
+
     /// <summary>The names of all objects in the directory, without those in subdirectories.</summary>
     /// <param name="start">The start of the names to return.</param>
     public async Task<List<string>> ListAsync(string start, CancellationToken cancellationToken) =>

@@ -8,6 +8,9 @@ internal sealed class ObjectStoreException(string message, bool isTransient = fa
     /// <summary>Whether the same request may succeed later.</summary>
     public bool IsTransient { get; } = isTransient;
 
+    /// <summary>Whether the store has refused the credentials, or their permissions do not include the request.</summary>
+    public bool IsDenial { get; init; }
+
     /// <summary>Whether the store has sent a whole object, but its content does not match the store's own checksum.</summary>
     public bool IsDamage { get; init; }
 }

@@ -16,6 +16,10 @@ internal static class TestEnvironment
     [ModuleInitializer]
     public static void ConfigureSqlite() => _ = SqliteLibrary.Bundled;
 
+    /// <summary>Keeps the AWS SDK, here and in child processes, from asking a cloud's metadata service for a region or a role.</summary>
+    [ModuleInitializer]
+    public static void DisableInstanceMetadata() => Environment.SetEnvironmentVariable("AWS_EC2_METADATA_DISABLED", "true");
+
     /// <summary>
     /// Removes the settings of the user's own cluster, such as <c>DISTDB_URL</c>, from this process and thus from its children. Otherwise
     /// tests would not run with the defaults, and their tools could change that cluster.

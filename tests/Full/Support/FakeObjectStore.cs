@@ -20,7 +20,8 @@ internal sealed class FakeObjectStore : IAsyncDisposable
 {
     private readonly Lock _lock = new();
     private readonly SortedDictionary<string, byte[]> _objects = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, (string Key, SortedDictionary<int, byte[]> Parts)> _uploads = [];
+    private readonly Dictionary<string, (string Key, bool HasChecksums, SortedDictionary<int, byte[]> Parts)> _uploads = [];
+    private readonly Dictionary<byte[], string> _checksumsOfParts = [];
     private readonly WebApplication _app;
 
     private FakeObjectStore(WebApplication app) => _app = app;
@@ -30,6 +31,18 @@ internal sealed class FakeObjectStore : IAsyncDisposable
 
     /// <summary>Whether the store has conditional writes and checksums. Some others do not.</summary>
     public bool IsComplete { get; set; } = true;
+
+    /// <summary>How it treats the checksums of an upload in parts.</summary>
+    public PartChecksums PartChecksums { get; set; }
+
+    /// <summary>
+    /// If set, a policy permits only keys and listings that begin with this text. A missing object is then reported as forbidden, as
+    /// Amazon S3 does for callers that may not list the whole bucket.
+    /// </summary>
+    public string? PermittedPrefix { get; set; }
+
+    /// <summary>If set, the only access key that it accepts.</summary>
+    public string? AccessKey { get; set; }
 
     /// <summary>Chooses a fault for a request, given as method, path and query.</summary>
     public Func<string, ObjectStoreFault> Fault { get; set; } = _ => ObjectStoreFault.None;
@@ -119,6 +132,13 @@ internal sealed class FakeObjectStore : IAsyncDisposable
     /// <summary>Has a suffix like an object of several parts. Otherwise, the client expects the content's MD5.</summary>
     private static string ETagOf(byte[] content) => $"\"{Convert.ToHexStringLower(SHA256.HashData(content))[..32]}-1\"";
 
+    private static byte[] Crc32Of(byte[] content)
+    {
+        var checksum = new byte[sizeof(uint)];
+        BinaryPrimitives.WriteUInt32BigEndian(checksum, Crc32.HashToUInt32(content));
+        return checksum;
+    }
+
     private static byte[] Flip(byte[] content)
     {
         var damaged = content.ToArray();
@@ -143,6 +163,9 @@ internal sealed class FakeObjectStore : IAsyncDisposable
         {
             ObjectStoreFault.Unavailable => (503, Error("SlowDown")),
             ObjectStoreFault.Denied => (403, Error("AccessDenied")),
+            ObjectStoreFault.ErrorInSuccess => (200, Error("InternalError")),
+            ObjectStoreFault.RequestTimeout => (400, Error("RequestTimeout")),
+            ObjectStoreFault.NotImplemented => (501, Error("NotImplemented")),
             ObjectStoreFault.ForeignObject => (200, Xml(new("ListBucketResult", new XElement("Contents", new XElement("Key", "a"))))),
             ObjectStoreFault.RepeatedPage => (
                 200,
@@ -191,14 +214,24 @@ internal sealed class FakeObjectStore : IAsyncDisposable
             return (404, Error("NoSuchBucket"));
         }
 
+        if (AccessKey is not null && !$"{request.Headers.Authorization}".Contains($"Credential={AccessKey}/", StringComparison.Ordinal))
+        {
+            return (403, Error("InvalidAccessKeyId"));
+        }
+
+        if (!(key == "" ? $"{query["prefix"]}" : key).StartsWith(PermittedPrefix ?? "", StringComparison.Ordinal))
+        {
+            return (403, Error("AccessDenied"));
+        }
+
         lock (_lock)
         {
             return (request.Method, key) switch
             {
                 ("GET", "") when query.ContainsKey("uploads") => (200, Xml(new("ListMultipartUploadsResult"))),
                 ("GET", "") => (200, List(query["prefix"].ToString(), query["continuation-token"].ToString())),
-                ("POST", _) when query.ContainsKey("uploads") => (200, Begin(key)),
-                ("POST", _) => Assemble(query["uploadId"]!),
+                ("POST", _) when query.ContainsKey("uploads") => Begin(key, request.Headers.ContainsKey("x-amz-checksum-algorithm")),
+                ("POST", _) => Assemble(query["uploadId"]!, Encoding.UTF8.GetString(content)),
                 ("PUT", _) when query.ContainsKey("partNumber") => AddPart(context, content),
                 ("PUT", _) => Put(context, key, content),
                 ("DELETE", _) when query.ContainsKey("uploadId") => (_uploads.Remove(query["uploadId"]!) ? 204 : 404, []),
@@ -224,11 +257,16 @@ internal sealed class FakeObjectStore : IAsyncDisposable
         );
     }
 
-    private byte[] Begin(string key)
+    private (int Status, byte[] Answer) Begin(string key, bool hasChecksums)
     {
+        if (hasChecksums && PartChecksums == PartChecksums.RefusedAtStart)
+        {
+            return (501, Error("NotImplemented"));
+        }
+
         var id = Guid.NewGuid().ToString("n");
-        _uploads[id] = (key, []);
-        return Xml(new("InitiateMultipartUploadResult", new XElement("UploadId", id)));
+        _uploads[id] = (key, hasChecksums && IsComplete, []);
+        return (200, Xml(new("InitiateMultipartUploadResult", new XElement("UploadId", id))));
     }
 
     private (int Status, byte[] Answer) AddPart(HttpContext context, byte[] content)
@@ -240,17 +278,39 @@ internal sealed class FakeObjectStore : IAsyncDisposable
 
         upload.Parts[int.Parse(context.Request.Query["partNumber"]!, CultureInfo.InvariantCulture)] = content;
         context.Response.Headers.ETag = ETagOf(content);
+        if (upload.HasChecksums)
+        {
+            context.Response.Headers["x-amz-checksum-crc32"] = Convert.ToBase64String(Crc32Of(content));
+        }
+
         return (200, []);
     }
 
-    private (int Status, byte[] Answer) Assemble(string id)
+    private (int Status, byte[] Answer) Assemble(string id, string body)
     {
-        if (!_uploads.Remove(id, out var upload))
+        if (!_uploads.TryGetValue(id, out var upload))
         {
             return (404, Error("NoSuchUpload"));
         }
 
+        var checksums = upload.Parts.Values.Select(Crc32Of).ToList();
+        if (upload.HasChecksums && PartChecksums == PartChecksums.RefusedAtEnd)
+        {
+            return (400, Error("InvalidRequest"));
+        }
+
+        if (upload.HasChecksums && !checksums.TrueForAll(one => body.Contains(Convert.ToBase64String(one), StringComparison.Ordinal)))
+        {
+            return (400, Error("InvalidPart"));
+        }
+
+        _uploads.Remove(id);
         _objects[upload.Key] = [.. upload.Parts.Values.SelectMany(p => p)];
+        if (PartChecksums != PartChecksums.WholeObject)
+        {
+            _checksumsOfParts[_objects[upload.Key]] = Convert.ToBase64String(Crc32Of([.. checksums.SelectMany(one => one)]));
+        }
+
         return (200, Xml(new("CompleteMultipartUploadResult", new XElement("ETag", ETagOf(_objects[upload.Key])))));
     }
 
@@ -272,7 +332,7 @@ internal sealed class FakeObjectStore : IAsyncDisposable
     {
         if (!_objects.TryGetValue(key, out var content))
         {
-            return (404, Error("NoSuchKey"));
+            return PermittedPrefix is null ? (404, Error("NoSuchKey")) : (403, Error("AccessDenied"));
         }
 
         if (context.Request.Headers.IfMatch is [{ } expected] && expected.Trim('"') != ETagOf(content).Trim('"'))
@@ -288,11 +348,14 @@ internal sealed class FakeObjectStore : IAsyncDisposable
             return (206, content[first..]);
         }
 
-        if (IsComplete)
+        if (_checksumsOfParts.TryGetValue(content, out var ofParts))
         {
-            var checksum = new byte[sizeof(uint)];
-            BinaryPrimitives.WriteUInt32BigEndian(checksum, Crc32.HashToUInt32(content));
-            context.Response.Headers["x-amz-checksum-crc32"] = Convert.ToBase64String(checksum);
+            context.Response.Headers["x-amz-checksum-crc32"] = ofParts;
+        }
+        else if (IsComplete)
+        {
+            context.Response.Headers["x-amz-checksum-crc32"] = Convert.ToBase64String(Crc32Of(content));
+            context.Response.Headers["x-amz-checksum-type"] = "FULL_OBJECT";
         }
 
         context.Response.ContentLength = content.Length;

@@ -11,6 +11,15 @@ public enum ObjectStoreFault
     /// <summary>It responds with 403 and does nothing.</summary>
     Denied,
 
+    /// <summary>It responds with 200 and an <c>InternalError</c>, as Amazon S3 can when it completes an upload, and does nothing.</summary>
+    ErrorInSuccess,
+
+    /// <summary>It responds with 400 <c>RequestTimeout</c>, as Amazon S3 does if a body arrives too slowly, and does nothing.</summary>
+    RequestTimeout,
+
+    /// <summary>It responds with 501 and does nothing.</summary>
+    NotImplemented,
+
     /// <summary>It executes the request, and closes the connection instead of responding.</summary>
     LostResponse,
 

@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using DistDb.Node.ObjectStorage;
 using DistDb.Tests.Support;
 
@@ -46,6 +47,63 @@ public sealed class ObjectTransferTests : IAsyncLifetime
         await ObjectDownload.SaveAsync(_store, "object", FilePath, null, CancellationToken.None);
 
         (await File.ReadAllBytesAsync(FilePath)).Should().Equal(content);
+        _server.UploadCount.Should().Be(0);
+    }
+
+    [Theory]
+    [InlineData(PartChecksums.RefusedAtStart)]
+    [InlineData(PartChecksums.RefusedAtEnd)]
+    [InlineData(PartChecksums.OfParts)]
+    public async Task Store_without_a_checksum_of_the_whole_object_keeps_large_objects_and_damage_is_still_found(PartChecksums kind)
+    {
+        _server.PartChecksums = kind;
+        await StoreFeatures.CheckAsync(_store, CancellationToken.None);
+
+        await UploadAsync(_content);
+        await ObjectDownload.SaveAsync(_store, "object", FilePath, null, CancellationToken.None);
+
+        (await File.ReadAllBytesAsync(FilePath)).SequenceEqual(_content).Should().BeTrue();
+        _server.Fault = r => r.Contains("partNumber=2", StringComparison.Ordinal) ? ObjectStoreFault.FlippedBit : ObjectStoreFault.None;
+        await FluentActions.Awaiting(() => UploadAsync(_content)).Should().ThrowAsync<ObjectStoreException>().WithMessage("*was damaged*");
+        _server.Keys.Should().BeEmpty();
+        _server.UploadCount.Should().Be(0);
+    }
+
+    [Theory]
+    [InlineData(ObjectStoreFault.ErrorInSuccess, "POST")]
+    [InlineData(ObjectStoreFault.RequestTimeout, "PUT")]
+    public async Task Upload_continues_after_a_temporary_error_with_a_misleading_status(ObjectStoreFault fault, string method)
+    {
+        // More failures than the client's own three attempts.
+        var count = 0;
+        _server.Fault = r =>
+            r.StartsWith(method, StringComparison.Ordinal) && r.Contains("uploadId", StringComparison.Ordinal) && ++count <= 5
+                ? fault
+                : ObjectStoreFault.None;
+
+        await UploadAsync(_content);
+
+        _server.Read("folder/object").SequenceEqual(_content).Should().BeTrue();
+        count.Should().BeGreaterThan(5);
+    }
+
+    [Theory]
+    [InlineData("POST .*uploads", ObjectStoreFault.NotImplemented, "*cannot upload an object in parts*")]
+    [InlineData("POST .*uploadId", ObjectStoreFault.Denied, "*cannot upload an object in parts*")]
+    [InlineData("GET .*list-type", ObjectStoreFault.Denied, "*s3:ListBucket*")]
+    [InlineData("HEAD ", ObjectStoreFault.Denied, "*access denied*")]
+    public async Task Check_of_a_store_finds_what_large_backups_and_restores_would_lack(
+        string request,
+        ObjectStoreFault fault,
+        string error
+    )
+    {
+        _server.Fault = r => Regex.IsMatch(r, request) ? fault : ObjectStoreFault.None;
+
+        var check = () => StoreFeatures.CheckAsync(_store, CancellationToken.None);
+
+        await check.Should().ThrowAsync<ObjectStoreException>().WithMessage(error);
+        _server.Keys.Should().BeEmpty("a check that is repeated for days must not fill the bucket");
         _server.UploadCount.Should().Be(0);
     }
 

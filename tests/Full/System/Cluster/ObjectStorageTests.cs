@@ -107,6 +107,32 @@ public sealed class ObjectStorageTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Permissions_for_the_prefix_are_enough_to_back_up_check_and_restore()
+    {
+        _server.PermittedPrefix = "p/";
+        await using var cluster = ProcessCluster.Create(0, _ => ["--backup-to", "s3://bucket/p"], _ => Variables);
+        cluster.StartAll();
+        await cluster.WaitUntilAsync("the backup has ended", () => HasBackup || cluster.Logs.Contains("access denied"));
+        HasBackup.Should().BeTrue(cluster.Logs);
+        var list = _server.Keys.Single(k => k.EndsWith(".list", StringComparison.Ordinal));
+
+        await RestoreAsync(cluster, "main", "--replace", "--from", "s3://bucket/p");
+        await RestoreAsync(cluster, "main", "--replace", "--from", $"s3://bucket/{list}");
+
+        (await CheckAsync("s3://bucket/p")).Should().Contain("Everything is intact");
+        (await CheckAsync("s3://bucket/other")).Should().Contain("access denied");
+        _server.Write(list, null);
+        (await CheckAsync("s3://bucket/p")).Should().Contain("There is no backup");
+
+        async Task<string> CheckAsync(string from)
+        {
+            using var tool = DistDbProcess.Start(cluster.Folder, Variables, "backup", "--check", "--from", from);
+            await tool.WaitForExitAsync(TimeSpan.FromMinutes(2));
+            return tool.Output + tool.Errors;
+        }
+    }
+
+    [Fact]
     public async Task Failing_store_is_a_problem_until_it_works_again()
     {
         _server.Fault = _ => ObjectStoreFault.Unavailable;
