@@ -294,6 +294,7 @@ internal static class NodeServices
             new(target, options.Keys, node.Topology.Self.Value, node.Backups.CopyIndexOf, node.TransferFolder.Path)
             {
                 HasArchive = archive is not null,
+                ArchiveAsync = (index, token) => node.ArchiveAsync(new(index), token),
 
                 // A node that is catching up may know only an old membership, or none.
                 IsMember = id => !node.Readiness.IsReady || node.Topology.Membership.Find(new(id)) is not null,

@@ -24,6 +24,9 @@ internal sealed class ArchivedLog
     /// <summary>The newest timeline in this log, and the last of its entries that may be restored.</summary>
     public TimelinePart Head => _parts[0];
 
+    /// <summary>The last entry of any segment, whether or not that can be read; null if there is no segment.</summary>
+    public long? LastIndex => _pieces.Max(piece => (long?)piece.LastUsed.Value);
+
     /// <summary>The fingerprints of the SQLite libraries that executed the entries, from the segments read so far.</summary>
     public HashSet<string> SqliteFingerprints { get; } = [];
 

@@ -365,12 +365,10 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
             // backups.
             var mayHaveGap = backup.Timeline != log.Head.Timeline.ShortId && next != long.MaxValue;
             var (last, timeMs) = Follow(log, point.Index, point.LastWrite, next - 1, mayHaveGap, cancellation);
-            if (archives.Count > 0 && !mayHaveGap && log.EndOfGapAfter(new(last)) is null && IsUnarchived(last + 1, next))
+            var lacksWrites = archives.Count > 0 && !mayHaveGap && next != long.MaxValue && last + 1 < next;
+            if (lacksWrites && log.EndOfGapAfter(new(last)) is null && log.LastIndex <= last)
             {
-                _problems.Add(
-                    $"The archive of the timeline {log.Head.Timeline} has ended, and later backups were made without --archive. "
-                        + "No point between those backups can be restored. Start the nodes with --archive."
-                );
+                _problems.Add(DescribeEarlyEnd(next));
             }
 
             var idleMs = log.Ends.Where(end => end.Index <= last).Select(end => end.TimeMs).Append(Math.Max(timeMs, point.TimeMs)).Max();
@@ -408,8 +406,14 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
 
         return ranges;
 
-        // The archive of a running cluster also ends before the newest backups, but only until its next segment is closed.
-        bool IsUnarchived(long first, long next) => first < next && backups.Exists(one => one.Index == next && one.HasArchive == false);
+        // A node waits for its archive before it publishes a backup, so this is not the usual lag of a running cluster's archive.
+        string DescribeEarlyEnd(long next) =>
+            backups.Exists(one => one.Index == next && one.HasArchive == false)
+                ? $"The archive of the timeline {log.Head.Timeline} has ended, and later backups were made without --archive. "
+                    + "No point between those backups can be restored. Start the nodes with --archive."
+                : $"The archive of the timeline {log.Head.Timeline} ends at entry {log.LastIndex}, but the newest backup has entry "
+                    + $"{backups[^1].Index}. No point between the later backups can be restored. If this is a copy of the archive, copy "
+                    + "it again; otherwise, \"distdb doctor\" shows whether the archive is failing.";
     }
 
     /// <summary>Reads the archive after an entry, and returns the last entry that it reaches, with the latest time so far.</summary>

@@ -32,6 +32,12 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
     /// <summary>Whether this node archives its log; null if that is unknown.</summary>
     public bool? HasArchive { get; init; }
 
+    /// <summary>
+    /// Waits until the archive has an entry, or gives up if it fails. A list is published only after that, so that a check can tell an
+    /// archive that has lost its end from one that merely lags.
+    /// </summary>
+    public Func<long, CancellationToken, Task> ArchiveAsync { get; init; } = (_, _) => Task.CompletedTask;
+
     /// <inheritdoc cref="BackupList.FetchAsync"/>
     public Task<BackupList> ReadAsync(BackupName name, bool isTrusted, CancellationToken cancellation) =>
         BackupList.FetchAsync(target, name, keys, isTrusted, workFolder, cancellation);
@@ -157,6 +163,7 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
                 CheckedAt = check.At,
                 Damaged = damaged is [] ? null : damaged,
             };
+            await ArchiveAsync(point.Index, cancellation);
             if (
                 (await target.ListAsync(cancellation)).Except(backups).FirstOrDefault(other => other.Timeline == name.Timeline) is { } rival
             )

@@ -331,6 +331,37 @@ public sealed class BackupHazardTests
     }
 
     [Fact]
+    public async Task Check_fails_for_a_copy_of_the_archive_that_ends_before_the_last_backups()
+    {
+        // Without the backups, no archive file would be closed for an hour.
+        await using var place = new BackupPlace();
+        await using var cluster = ProcessCluster.Create(0, _ => []);
+        cluster.Master.Start("--backup-to", place.Backups, "--backup-every", "1s", "--archive", place.Archive, "--archive-every", "1h");
+        await cluster.WaitUntilReadyAsync();
+        await cluster.WaitUntilArchivedAsync(1);
+        await WaitForBackupsAsync(cluster, place, count: 1);
+        var copy = Directory.CreateDirectory(Path.Combine(place.Folder, "copy")).FullName;
+        Array.ForEach(Directory.GetFiles(place.Archive, "distdb-log-*.db"), file =>
+            File.Copy(file, Path.Combine(copy, Path.GetFileName(file)))
+        );
+        (await cluster.Master.ExecAsync("CREATE TABLE t (a)")).IsOk.Should().BeTrue();
+        var copied = (await cluster.Master.ExecAsync("INSERT INTO t VALUES (1)")).Index;
+        await cluster.WaitUntilAsync("there are later writes between two backups", async () =>
+        {
+            (await cluster.Master.ExecAsync("INSERT INTO t VALUES (1)")).IsOk.Should().BeTrue();
+            var backups = BackupName.Find(Directory.GetFiles(place.Backups).Select(path => Path.GetFileName(path)));
+            return backups is [.., var older, var newer] && newer.Index > Math.Max(copied, older.Index + 1);
+        });
+
+        var ofCopy = await place.ToolAsync("backup", "--check", "--from", place.Backups, "--archive", copy);
+        var ofOriginal = await place.CheckAsync();
+
+        ofCopy.ExitCode.Should().Be(ExitCode.Failure, ofCopy.Output);
+        ofCopy.Output.Should().MatchRegex("Problem: The archive of the timeline .* ends at entry [0-9]+, but the newest backup");
+        ofOriginal.ExitCode.Should().Be(ExitCode.Success, ofOriginal.Output);
+    }
+
+    [Fact]
     public async Task Partial_archive_names_its_gaps_in_a_check_and_in_a_restore()
     {
         await using var place = new BackupPlace();
