@@ -76,6 +76,9 @@ internal sealed partial record BackupList(
 {
     private const string Signature = "distdb backup list ";
 
+    /// <summary>A list is read into memory. This is enough for half a million databases.</summary>
+    private const int BytesMax = 256 << 20;
+
     /// <inheritdoc cref="Replication.Transfers.IBackupSnapshot.UploadIndex"/>
     public long? UploadIndex { get; init; }
 
@@ -149,6 +152,11 @@ internal sealed partial record BackupList(
         if (!header.AsSpan().StartsWith(Encoding.ASCII.GetBytes(Signature)))
         {
             return null;
+        }
+
+        if (file.Length > BytesMax)
+        {
+            throw new InvalidDataException("The list is damaged: it is too large.");
         }
 
         if (!header.AsSpan().SequenceEqual(HeaderOf(SHA256.HashData(file))))

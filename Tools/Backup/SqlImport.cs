@@ -86,7 +86,11 @@ internal static class SqlImport
     private static bool IsOwnDump(string scriptPath)
     {
         using var script = Utf8Text.OpenBytes(scriptPath);
-        return script.Peek() == '-' && script.ReadLine()!.EndsWith(SqlDump.Signature, StringComparison.Ordinal);
+
+        // Longer than the first line of a dump. That of another file may be as long as the file.
+        var start = new char[256];
+        var line = new string(start, 0, script.ReadBlock(start)).Split('\r', '\n')[0];
+        return line.StartsWith('-') && line.EndsWith(SqlDump.Signature, StringComparison.Ordinal);
     }
 
     private static int Authorize(AuthorizerAction action, string? table) =>

@@ -41,6 +41,13 @@ internal static partial class TokenFile
             return null;
         }
 
+        // It is read into memory. This is enough for a million tokens.
+        const int BytesMax = 256 << 20;
+        if (new FileInfo(path).Length > BytesMax)
+        {
+            throw Invalid("it is too large");
+        }
+
         try
         {
             var rows = JsonSerializer.Deserialize(File.ReadAllBytes(path), Json.Default.RowArray) ?? throw Invalid("it is null");

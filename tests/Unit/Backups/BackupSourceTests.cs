@@ -1,3 +1,6 @@
+using System.Formats.Tar;
+using System.Security.Cryptography;
+using System.Text;
 using DistDb.Node.Archive;
 using DistDb.Node.Backups;
 using DistDb.Node.Commands;
@@ -86,6 +89,47 @@ public sealed class BackupSourceTests : IDisposable
                 }
             }
         }
+    }
+
+    [Theory]
+    [InlineData("a list without line ends")]
+    [InlineData("an attribute of the list")]
+    [InlineData("an attribute of a database")]
+    public async Task Oversized_part_of_a_tar_archive_is_refused_before_it_is_in_memory(string part)
+    {
+        const int Bytes = 20 << 20;
+        var (path, large) = (PathOf("100000Z-50"), new Dictionary<string, string> { ["comment"] = new('x', Bytes) });
+        using (var tar = new TarWriter(File.Create(path)))
+        {
+            var sums = part == "a list without line ends" ? large["comment"] : $"{Convert.ToHexString(SHA256.HashData([]))}  main.db\n";
+            tar.WriteEntry(
+                new PaxTarEntry(TarEntryType.RegularFile, "SHA256SUMS", part == "an attribute of the list" ? large : [])
+                {
+                    DataStream = new MemoryStream(Encoding.ASCII.GetBytes(sums)),
+                }
+            );
+            tar.WriteEntry(new PaxTarEntry(TarEntryType.RegularFile, "main.db", part == "an attribute of a database" ? large : []));
+        }
+
+        var extract = () => BackupReader.ExtractAsync(path, folder: null, _ => true, default);
+
+        (await extract.Should().ThrowAsync<InvalidDataException>()).Which.Message.Should().Contain("too long");
+    }
+
+    [Fact]
+    public void Oversized_list_or_token_file_is_refused_before_it_is_in_memory()
+    {
+        var (list, tokens) = (PathOf("100000Z-50"), Path.Combine(_backups.FullName, TokenFile.Name));
+        foreach (var path in (string[])[list, tokens])
+        {
+            // Sparse, so it takes no room.
+            using var file = File.Create(path);
+            file.Write("distdb backup list 1 "u8);
+            file.SetLength((256 << 20) + 1);
+        }
+
+        FluentActions.Invoking(() => BackupList.Read(list)).Should().Throw<InvalidDataException>().WithMessage("*too large*");
+        FluentActions.Invoking(() => TokenFile.Read(_backups.FullName)).Should().Throw<InvalidDataException>().WithMessage("*too large*");
     }
 
     private async Task<BackupSource> FindAsync(PointInTimeTarget target) =>
