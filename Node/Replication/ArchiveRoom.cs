@@ -51,14 +51,18 @@ internal sealed class ArchiveRoom(LogArchiveOptions options, RaftStorage log, Da
         var own = log.Disk.Room;
         var room = follower?.BytesFor(DiskUse.Write) < own.BytesFor(DiskUse.Write) ? follower.Value : own;
         logBytes += EntryBytes;
+        var measured = _measured;
+        var (heldBytes, neededBytes) = DemandOnNodeDisk(measured);
         lock (_lock)
         {
             // The database with the largest share must leave one more reserve, and the others a part of that. The entries that are not
-            // archived yet are about to be written a second time.
+            // archived yet are about to be written a second time, and the disk then keeps more for the backup. Unless this database leaves
+            // room for both now, they will take the margin of its neighbours.
             var share = _shares.GetValueOrDefault(database);
             var part = (double)share.Bytes / Math.Max(room.ReserveBytes, _largestBytes);
-            var waitingBytes = _measured.IsOnNodeDisk ? _takenBytes - _copiedBytes : 0;
-            var fits = part * (room.ReserveBytes + waitingBytes) <= room.BytesFor(DiskUse.Write);
+            var waitingBytes = measured.IsOnNodeDisk ? _takenBytes - _copiedBytes : 0;
+            var riseBytes = Math.Max(0, BytesToKeep(own, heldBytes + waitingBytes, neededBytes) - own.KeptBytes);
+            var fits = part * (room.ReserveBytes + waitingBytes + riseBytes) <= room.BytesFor(DiskUse.Write);
             if (!fits && (use != DiskUse.Cleanup || share.CleanupBytes >= room.ReserveBytes / CleanupFraction))
             {
                 return new(
@@ -114,25 +118,38 @@ internal sealed class ArchiveRoom(LogArchiveOptions options, RaftStorage log, Da
     public void Sweep()
     {
         var measured = _measured;
-        var grownBytes = log.Disk.GrowthBytes - measured.GrowthBytes;
-        var archiveBytes = measured.ArchiveBytes + Interlocked.Read(ref _copiedBytes) - measured.CopiedBytes;
-        var (copyBytes, backupBytes) = (measured.LargestBytes + grownBytes, measured.TotalBytes + grownBytes);
-
-        // The log counts too, because it keeps the entries that the archive has no room for.
-        Keep(
-            log.Disk,
-            heldBytes: log.EntryBytes + (measured.IsOnNodeDisk ? archiveBytes : 0),
-            neededBytes: copyBytes + (measured.AreBackupsOnNodeDisk ? backupBytes : 0)
-        );
-        Keep(archiveDisk, heldBytes: measured is { IsOnNodeDisk: false, AreBackupsOnArchiveDisk: true } ? archiveBytes : 0, backupBytes);
+        var (heldBytes, neededBytes) = DemandOnNodeDisk(measured);
+        log.Disk.KeptBytes = BytesToKeep(log.Disk.Room, heldBytes, neededBytes);
+        archiveDisk.KeptBytes = measured is { IsOnNodeDisk: false, AreBackupsOnArchiveDisk: true }
+            ? BytesToKeep(archiveDisk.Room, EstimateArchive(measured), measured.TotalBytes + GrowthSince(measured))
+            : 0;
     }
 
     /// <summary>
-    /// Sets the space that a disk keeps free. A backup must leave one reserve more than a write, and half a reserve is for deletes. A disk
-    /// never keeps more free than the archive uses on it, because if the databases have filled the disk, deleting data helps.
+    /// The space that a disk keeps free. A backup must leave one reserve more than a write, and half a reserve is for deletes. A disk never
+    /// keeps more free than the archive uses on it, because if the databases have filled the disk, deleting data helps.
     /// </summary>
-    private static void Keep(DiskAccount disk, long heldBytes, long neededBytes) =>
-        disk.KeptBytes = Math.Min(heldBytes, neededBytes + (3 * disk.Room.ReserveBytes / 2));
+    private static long BytesToKeep(DiskRoom room, long heldBytes, long neededBytes) =>
+        Math.Min(heldBytes, neededBytes + (3 * room.ReserveBytes / 2));
+
+    /// <summary>
+    /// What the archive holds on the node's disk, and what the next backup needs there. The log counts too, because it keeps the entries
+    /// that the archive has no room for.
+    /// </summary>
+    private (long HeldBytes, long NeededBytes) DemandOnNodeDisk(Measurement measured)
+    {
+        var grownBytes = GrowthSince(measured);
+        var (copyBytes, backupBytes) = (measured.LargestBytes + grownBytes, measured.TotalBytes + grownBytes);
+        return (
+            log.EntryBytes + (measured.IsOnNodeDisk ? EstimateArchive(measured) : 0),
+            copyBytes + (measured.AreBackupsOnNodeDisk ? backupBytes : 0)
+        );
+    }
+
+    private long GrowthSince(Measurement measured) => log.Disk.GrowthBytes - measured.GrowthBytes;
+
+    /// <summary>The current size of the archive, as an estimate from a measurement.</summary>
+    private long EstimateArchive(Measurement measured) => measured.ArchiveBytes + Interlocked.Read(ref _copiedBytes) - measured.CopiedBytes;
 
     /// <summary>Reduces all shares in proportion when the archive was pruned, so that old writes stop counting.</summary>
     private void Shrink(long heldBytes)

@@ -1,7 +1,11 @@
+using DistDb.Data.Core;
 using DistDb.Node.Archive;
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Reads;
+using DistDb.Node.Replication.Writes;
+using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Scenarios;
 
@@ -110,6 +114,48 @@ public sealed class ArchiveTests : IDisposable
         restore();
         using var restored = PlainSqlite.Open(path);
         PlainSqlite.Texts(restored, "SELECT CAST(n AS TEXT) FROM t").Should().Equal("1");
+    }
+
+    /// <summary>The tenant's database either grows, or only its log does. It writes in bursts, so the archive lags far behind.</summary>
+    [ScenarioTheory]
+    [InlineData("INSERT INTO t VALUES (?)", 100_000, 0)]
+    [InlineData("INSERT INTO t VALUES (?)", 100_000, 8_000_000)]
+    [InlineData("UPDATE t SET n = length(?)", 500_000, 0)]
+    [InlineData("UPDATE t SET n = length(?)", 500_000, 8_000_000)]
+    [InlineData("UPDATE t SET n = length(?)", 500_000, 20_000_000)]
+    public async Task A_tenant_that_fills_the_disk_never_keeps_its_neighbour_from_writing(string sql, int bytes, int neighbourBytes)
+    {
+        LogArchiveOptions? archive = null;
+        await using var cluster = await ScenarioCluster.StartAsync(
+            _ => ScenarioCluster.Options with { Log = ScenarioCluster.Options.Log with { Archive = archive } },
+            size: 1
+        );
+        await TenantCluster.CreateAsync(cluster, "hostile");
+        for (var written = 0; written < neighbourBytes; written += 1_000_000)
+        {
+            await TenantCluster.DoAsync(cluster, 0, "main", "INSERT INTO w(token) VALUES (hex(zeroblob(500000)))");
+        }
+
+        var shared = Path.Combine(cluster.FolderOf(0).Path, "shared");
+        archive = new(Path.Combine(shared, "log"), LogArchiveOptions.DefaultInterval) { BackupFolder = shared };
+        await TenantCluster.StopAllAsync(cluster, node => cluster.Machines[node].Disk.CapacityBytes = 96 << 20);
+        await TenantCluster.StartAllAsync(cluster);
+        var statement = ScenarioCluster.Sql(sql, SqlValue.From(new string('x', bytes)));
+
+        // The tenant continues after its first refusals, while the archive catches up and is measured again.
+        for (var refusedCount = 0; refusedCount < 50; )
+        {
+            if (await cluster[0].WriteAsync("hostile", [statement], false, null, default) is WriteResult.NotDone refused)
+            {
+                refused.Failure.Code.Should().Be(FailureCode.DiskFull);
+                refusedCount++;
+                await Task.Delay(TimeSpan.FromMilliseconds(100), cluster.Time);
+            }
+
+            var neighbour = await cluster[0]
+                .WriteAsync("main", [ScenarioCluster.Sql("INSERT INTO w VALUES ('a', NULL)")], false, null, default);
+            (neighbour as WriteResult.NotDone)?.Failure.Detail.Should().BeNull($"the tenant was refused {refusedCount} times");
+        }
     }
 
     private static async Task InsertAsync(ScenarioCluster cluster, string prefix, int count)

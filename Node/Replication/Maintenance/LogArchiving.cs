@@ -122,6 +122,9 @@ internal sealed partial class LogArchiving : IDisposable
     {
         var uploading = _uploader?.RunAsync(cancellationToken) ?? Task.CompletedTask;
         using var timer = new PeriodicTimer(_interval, _time);
+
+        // Until the first tick, a fast client could otherwise write as if no backup needed room.
+        Room.Measure();
         try
         {
             while (await timer.WaitForNextTickAsync(cancellationToken))
