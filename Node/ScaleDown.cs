@@ -45,8 +45,17 @@ internal sealed partial class ScaleDown(NodeSettings settings, ClusterNode node,
         return node.Topology.Master != node.Id || await RunStepAsync(TransferMasterRoleAsync);
     }
 
-    /// <summary>Removes the node. Call it after the last request of a client.</summary>
-    public Task LeaveAsync() => RunStepAsync(node.Members.LeaveAsync);
+    /// <summary>Removes the node, unless that would strand its offline writes. Call it after the last request of a client.</summary>
+    public async Task LeaveAsync()
+    {
+        if (node.Monitor.View.Outbox.Bytes > 0)
+        {
+            LogStaying("its outbox has offline writes that are not committed. Add its pod again, so that it can submit them.", node.Id);
+            return;
+        }
+
+        await RunStepAsync(node.Members.LeaveAsync);
+    }
 
     private async Task<Failure?> TransferMasterRoleAsync(CancellationToken cancellationToken)
     {

@@ -33,6 +33,7 @@ internal static class ApiAdvice
             [
                 ("overwrite it by setting \"replace\"", "overwrite it with --replace"),
                 ("GET /activity lists", "\"distdb activity\" lists"),
+                ("add ?abandon_outbox=true", "add --abandon-outbox"),
                 ("(GET /outbox)", "with \"distdb outbox\""),
                 ("GET /status", "\"distdb status --json\""),
             ],

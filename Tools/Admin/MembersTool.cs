@@ -48,8 +48,12 @@ internal static class MembersTool
     private static Command CreateRemove()
     {
         var id = NodeArgument("The node to remove");
+        var abandon = new Option<bool>("--abandon-outbox")
+        {
+            Description = "Remove the node even if it has offline writes that the cluster has not committed; they are lost",
+        };
         var connection = new ConnectionOptions();
-        var command = new Command("remove", "Remove a node permanently; if it is running, it stops") { id };
+        var command = new Command("remove", "Remove a node permanently; if it is running, it stops") { id, abandon };
         connection.AddTo(command, hasTable: true);
         command.SetTool(
             (parsed, cancellation) =>
@@ -61,7 +65,7 @@ internal static class MembersTool
                         client.SendAsync<MembersAnswer>(
                             node,
                             HttpMethod.Delete,
-                            $"/cluster/members/{parsed.GetValue(id)}",
+                            $"/cluster/members/{parsed.GetValue(id)}{(parsed.GetValue(abandon) ? "?abandon_outbox=true" : "")}",
                             body: null,
                             cancellation
                         ),

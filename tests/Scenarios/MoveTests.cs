@@ -10,7 +10,8 @@ public sealed class MoveTests
     [InlineData(true)]
     public async Task Configured_addresses_override_address_changes_made_during_downtime(bool losesDisk)
     {
-        await using var cluster = await ScenarioCluster.StartAsync();
+        // With three nodes, one of them could not move while another is down.
+        await using var cluster = await ScenarioCluster.StartAsync(size: 5);
         await cluster.CrashAsync(2);
         (await cluster[0].Members.MoveAsync(new(1), "http://first-move", Caller.Node, default)).Should().BeNull();
         (await cluster[0].Members.MoveAsync(new(1), "http://second-move", Caller.Node, default)).Should().BeNull();
@@ -31,6 +32,29 @@ public sealed class MoveTests
 
         (await cluster[0].Members.MoveAsync(new(1), "http://third-move", Caller.Node, default)).Should().BeNull();
         await cluster.UntilAsync(() => cluster.Network.AddressDialled(2, 1) == "http://third-move", "a move that is recorded now counts");
+    }
+
+    [Scenario]
+    public async Task A_dead_node_is_not_removed_automatically_if_it_had_offline_writes()
+    {
+        var options = ScenarioCluster.Options;
+        options = options with { Maintenance = options.Maintenance with { RemoveDeadAfter = TimeSpan.FromSeconds(20) } };
+        await using var cluster = await ScenarioCluster.StartAsync(_ => options, size: 5);
+        await cluster.UntilAsync(
+            () =>
+            {
+                cluster[3].Monitor.Report("""{"outbox":{"waiting":1}}"""u8.ToArray());
+                return cluster[0].Topology.ViewOf(new(3)).Report is { IsEmpty: false };
+            },
+            "the leader has a report with an outbox"
+        );
+
+        await cluster.CrashAsync(3);
+        await cluster.CrashAsync(4);
+
+        await cluster.UntilAsync(() => cluster[0].Topology.Membership.Members.Count < 5, "a dead node is removed");
+        await Task.Delay(TimeSpan.FromSeconds(30), cluster.Time);
+        cluster[0].Topology.Membership.Members.Select(member => member.Id.Value).Should().Equal(0, 1, 2, 3);
     }
 
     [Scenario]

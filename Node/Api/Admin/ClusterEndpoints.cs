@@ -83,10 +83,40 @@ internal static class ClusterEndpoints
         ClusterTopology topology,
         MemberChanges memberChanges,
         StatusBuilder status
-    ) =>
-        topology.Membership is var members && members.Find(new(id)) is null && !members.Removed.ContainsKey(new(id))
-            ? Problem.ToResult(MembershipPolicy.NoSuchNode(new(id), topology.Membership))
-            : Answer(await memberChanges.RemoveAsync(new(id), ClientAccess.Of(context).BeginChange(), context.RequestAborted), status);
+    )
+    {
+        var (node, members) = (new NodeId(id), topology.Membership);
+        var refusal =
+            members.Find(node) is null && !members.Removed.ContainsKey(node) ? MembershipPolicy.NoSuchNode(node, members)
+            : QueryFlag.Read(context.Request, "abandon_outbox") == true || members.Find(node) is null ? null
+            : FindOfflineWrites(id, status);
+        return Answer(
+            refusal ?? await memberChanges.RemoveAsync(node, ClientAccess.Of(context).BeginChange(), context.RequestAborted),
+            status
+        );
+    }
+
+    /// <summary>
+    /// Refuses the removal of a member whose outbox had writes at its last report. Every node gets the reports, so the node that has the
+    /// request decides, and the leader need not know of the operator's confirmation.
+    /// </summary>
+    private static Failure? FindOfflineWrites(int id, StatusBuilder status)
+    {
+        if (status.Cluster().Nodes.FirstOrDefault(node => node.Id == id) is not { Status.Outbox: { } outbox } member)
+        {
+            return null;
+        }
+
+        var count = outbox.Waiting + outbox.Conflicts;
+        var writes = $"{count} offline write{(count == 1 ? "" : "s")} in its outbox";
+        return new(
+            FailureCode.Conflict,
+            (member.Reachable ? $"Node {id} has {writes}" : $"Node {id} does not respond, and had {writes} at its last report")
+                + ". No other node has a copy, so the node was not removed. "
+                + (member.Reachable ? "Let it submit its writes" : "Start it, let it submit its writes")
+                + ", and resolve their conflicts. To remove the node and lose its writes, add ?abandon_outbox=true."
+        );
+    }
 
     private static async Task<IResult> VerifyAsync(HttpContext context, OperatorVerifications verifications)
     {

@@ -60,7 +60,8 @@ internal sealed class MemberChanges(
         {
             _removed.TrySetResult(
                 $"{char.ToUpperInvariant(reason[0])}{reason[1..]}. Its files are kept in {folder.Path}; to add it "
-                    + "again, start it once with --rebuild and --join <address of any node>."
+                    + "again, start it once with --rebuild and --join <address of any node>. If its outbox has offline writes, that is "
+                    + "the only way to submit them."
             );
         }
     }

@@ -36,9 +36,10 @@ internal sealed class MembershipObserver(
                 .Select(m => (m.Id, transport.StateOf(m.Id).Identity))
                 .Where(m => m.Identity is not null)
                 .ToDictionary(m => m.Id, m => m.Identity!),
-            view.Followers.ToDictionary(f => f.Id),
+            // Raft counts a follower as active for a while after it was given an address at which nothing responds.
+            view.Followers.ToDictionary(f => f.Id, f => f with { IsActive = f.IsActive && transport.StateOf(f.Id).IsConnected }),
             view.Followers.Select(f => f.Id)
-                .Where(id => removeDeadAfter > TimeSpan.Zero && raft.SilenceOf(id) >= removeDeadAfter)
+                .Where(id => removeDeadAfter > TimeSpan.Zero && raft.SilenceOf(id) >= removeDeadAfter && !reports.HasOfflineWrites(id))
                 .ToHashSet()
         )
         {

@@ -147,6 +147,11 @@ internal static class MembershipPolicy
                     $"Node {address.Node} sets its own address with --advertise. Nothing was changed; restart the node with the new "
                         + "address in --advertise."
                 );
+            case AddressChange address when member.Address != address.Address && IsNeededAtItsAddress(current, member, facts):
+                return Refuse(
+                    $"Node {address.Node} is still running at {member.Address}, and the cluster would lose its quorum without it. Nothing "
+                        + "was changed; bring the other voters back first, or restart the node with its new address in --advertise."
+                );
             case AddressChange address:
                 return (member.Address == address.Address ? current : current.With(member with { Address = address.Address }), null);
 
@@ -175,9 +180,20 @@ internal static class MembershipPolicy
     /// Whether a majority of a configuration's voters is up. Otherwise the configuration could be neither committed nor replaced.
     /// </summary>
     private static bool CanCommit(Membership next, MembershipFacts facts) =>
-        next.Voters.Count(v =>
-            v == facts.Self || (facts.Followers.TryGetValue(v, out var follower) && follower is { IsActive: true, MayVote: true })
-        ) >= Quorum.Size(next.Voters.Count());
+        next.Voters.Count(voter => IsUp(voter, facts)) >= Quorum.Size(next.Voters.Count());
+
+    private static bool IsUp(NodeId node, MembershipFacts facts) =>
+        node == facts.Self || (facts.Followers.TryGetValue(node, out var follower) && follower is { IsActive: true, MayVote: true });
+
+    /// <summary>
+    /// Whether the other voters have no majority without a member that responds at its recorded address. Nothing shows that it will respond
+    /// at another one. A member that does not respond may always move, because that can be the only way to regain the quorum.
+    /// </summary>
+    private static bool IsNeededAtItsAddress(Membership current, Member member, MembershipFacts facts) =>
+        member.IsVoter
+        && current.Voters.Count() is > 1 and var count
+        && IsUp(member.Id, facts)
+        && current.Voters.Count(voter => voter != member.Id && IsUp(voter, facts)) < Quorum.Size(count);
 
     /// <summary>Whether a member is a voter, and no majority of the other voters has as many databases as that member.</summary>
     private static bool IsNeededForItsDatabases(Membership current, Member member, MembershipFacts facts) =>
@@ -238,8 +254,8 @@ internal static class MembershipPolicy
 /// The connected nodes, and what the process at each address reported about itself. A process that connects with a member's id may be a
 /// different node.
 /// </param>
-/// <param name="Followers">The progress of the other members.</param>
-/// <param name="Dead">The members that have not responded for so long that they should be removed.</param>
+/// <param name="Followers">The progress of the other members. Only those that are connected count as active.</param>
+/// <param name="Dead">The members that have not responded for so long that they should be removed, unless they had offline writes.</param>
 internal sealed record MembershipFacts(
     NodeId Self,
     ulong LogId,

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Text.Json;
 using DistDb.Node.Raft;
 using DistDb.Node.Transport;
 
@@ -57,6 +58,18 @@ internal sealed class PeerReports(IPeerTransport transport, TimeProvider time)
     /// <summary>A peer's response of <c>GET /status</c> as UTF-8 JSON; null if there is none yet.</summary>
     public ReadOnlyMemory<byte>? StatusOf(NodeId peer) =>
         _reports.TryGetValue(peer, out var report) ? report.Status : default(ReadOnlyMemory<byte>?);
+
+    /// <summary>Whether a peer's outbox had writes at its last report, however long ago.</summary>
+    public bool HasOfflineWrites(NodeId peer)
+    {
+        if (StatusOf(peer) is not { IsEmpty: false } json)
+        {
+            return false;
+        }
+
+        using var status = JsonDocument.Parse(json);
+        return status.RootElement.TryGetProperty("outbox", out var outbox) && outbox.ValueKind != JsonValueKind.Null;
+    }
 
     /// <summary>Whether a peer's last report says that its cluster's file is suspect, so that it executes no writes at all.</summary>
     public bool IsSuspect(NodeId peer) => _reports.GetValueOrDefault(peer) is { Trouble: int.MaxValue };

@@ -213,6 +213,21 @@ public sealed class MembershipPolicyTests
     }
 
     [Fact]
+    public void A_voter_that_responds_may_move_only_if_the_others_are_a_majority()
+    {
+        CodeOf(_three, node: 1, Facts(silent: 2)).Should().Be(FailureCode.Conflict);
+        CodeOf(_three, node: 0, Facts(silent: 2)).Should().Be(FailureCode.Conflict, "the leader is no exception");
+        CodeOf(_three.Without(new(2)), node: 1, Facts()).Should().Be(FailureCode.Conflict);
+        CodeOf(_three, node: 2, Facts(silent: 2)).Should().BeNull();
+        CodeOf(_three.Without(new(2)), node: 1, Facts(silent: 1)).Should().BeNull("only its new address brings the quorum back");
+        CodeOf(_three.With(Voter(3) with { IsVoter = false }), node: 3, Facts(silent: 2)).Should().BeNull();
+        CodeOf(_three.Without(new(1)).Without(new(2)), node: 0, Facts()).Should().BeNull("no other voter has to reach it");
+
+        static FailureCode? CodeOf(Membership members, int node, MembershipFacts facts) =>
+            Evaluate(members, new AddressChange(new(node), "http://elsewhere"), facts).Failure?.Code;
+    }
+
+    [Fact]
     public void Changes_between_http_and_https_are_recorded_automatically()
     {
         var next = Next(_three, Facts(met: [Identity(1), Identity(2) with { Address = "https://2:80" }]))!;

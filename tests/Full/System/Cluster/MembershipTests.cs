@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using DistDb.Tests.Support;
+using DistDb.Tools;
 
 namespace DistDb.Tests.System.Cluster;
 
@@ -198,6 +199,77 @@ public sealed class MembershipTests(ITestOutputHelper output)
             (await moved.ExecOnceAsync("moved", "INSERT INTO none VALUES (1)")).Code.Should().Be("sql_error", "the leader answers it");
             (await cluster.Master.ExecAsync("CREATE TABLE t (a)")).Status.Should().Be(200);
             await cluster.ConvergeAsync();
+        });
+
+    [Fact]
+    public Task Address_change_that_would_lose_the_quorum_is_refused() => RunAsync([], async cluster =>
+        {
+            var leader = await cluster.FindLeaderAsync();
+            var (first, second) = (cluster.Nodes.First(n => n != leader), cluster.Nodes.Last(n => n != leader));
+            await cluster.WaitUntilAsync("one node of three has moved", async () => (await MoveAsync(first, port: 1)).IsOk);
+
+            Answer[] refused =
+            [
+                await MoveAsync(second, port: 2),
+                await MoveAsync(leader, port: 2),
+                await leader.DeleteAsync($"/cluster/members/{second.Id}"),
+            ];
+
+            refused.Should().OnlyContain(answer => answer.Code == "conflict");
+            refused[0].Detail.Should().Contain("would lose its quorum").And.Contain("--advertise");
+            (await MoveAsync(first, first.Address.Port)).IsOk.Should().BeTrue("the mistake can be corrected");
+            (await cluster.Master.ExecAsync("CREATE TABLE t (a)")).IsOk.Should().BeTrue();
+
+            Task<Answer> MoveAsync(ProcessNode node, int port) =>
+                leader.PostAsync("/cluster/members", $$"""{"id": {{node.Id}}, "address": "http://127.0.0.1:{{port}}"}""");
+        });
+
+    [Fact]
+    public Task Node_with_offline_writes_is_removed_only_if_the_operator_abandons_them() => RunAsync([], async cluster =>
+        {
+            // A conflict stays in the outbox although the node is connected again.
+            const string Write = """{"command":"exec","query":"INSERT INTO t VALUES ('offline')","offline":true}""";
+            (await cluster.Master.ExecAsync("CREATE TABLE t (a UNIQUE)")).IsOk.Should().BeTrue();
+            await cluster.ConvergeAsync();
+            cluster[0].Kill();
+            cluster[1].Kill();
+            await cluster.WaitUntilAsync("node 2 has no quorum", async () => !await cluster[2].IsReadyAsync());
+            (await cluster[2].PostAsync(Write)).Status.Should().Be(202);
+            cluster[2].Kill();
+            cluster[0].Start();
+            cluster[1].Start();
+            await cluster.WaitUntilAsync("two nodes run", async () => await cluster[0].IsReadyAsync() && await cluster[1].IsReadyAsync());
+            (await cluster.Master.ExecAsync("INSERT INTO t VALUES ('offline')")).IsOk.Should().BeTrue();
+            cluster[2].Start();
+            await cluster.WaitUntilAsync("the master knows of the conflict", async () =>
+                (await cluster.Master.GetAsync("/cluster")).Text.Contains("\"conflicts\":1", StringComparison.Ordinal)
+            );
+
+            (await cluster[2].DeleteAsync("/cluster/members/2")).Detail.Should().Contain("1 offline write");
+            (await cluster[0].DeleteAsync("/cluster/members/2")).Detail.Should().Contain("1 offline write");
+            cluster[2].Kill();
+            var refused = await RemoveAsync();
+            refused.ExitCode.Should().Be(ExitCode.Failure);
+            refused.Error.Should().Contain("1 offline write").And.Contain("--abandon-outbox");
+            (await RemoveAsync("--abandon-outbox")).ExitCode.Should().Be(ExitCode.Success);
+
+            // The removed node explains how its writes can still be saved.
+            (await cluster.Master.ExecAsync("DELETE FROM t")).IsOk.Should().BeTrue();
+            cluster[2].Start();
+            (await cluster[2].WaitForExitAsync()).Should().Be(1);
+            await Wait.ForAsync(() => cluster[2].Current().Should().Contain("offline writes"));
+            cluster[2].Start("--rebuild", "--join", Base(cluster.Master));
+            await cluster.WaitUntilReadyAsync();
+            var retry = await cluster[2].PostAsync("/outbox/retry?all=true", "");
+            retry.Status.Should().BeLessThan(300, retry.Text);
+            await Wait.ForAsync(async () => (await cluster.Master.QueryAsync("SELECT a FROM t")).Rows.Should().Be("[[\"offline\"]]"));
+
+            async Task<ToolResult> RemoveAsync(params string[] options)
+            {
+                string[] arguments = ["members", "remove", "2", "--url", Base(cluster.Master), .. options];
+                using var tool = DistDbProcess.Start(cluster.Folder, new Dictionary<string, string>(), arguments);
+                return new(await tool.WaitForExitAsync(TimeSpan.FromMinutes(1)), tool.Output, tool.Errors);
+            }
         });
 
     private static string Base(ProcessNode node) => node.Address.GetLeftPart(UriPartial.Authority);

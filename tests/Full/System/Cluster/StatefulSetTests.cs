@@ -113,6 +113,29 @@ public sealed class StatefulSetTests : IAsyncLifetime, IDisposable
 
     [Fact]
     [Trait("Suite", "large")]
+    public async Task Node_with_offline_writes_stays_a_member_at_a_scale_down()
+    {
+        var (node, majority) = (_cluster[4], _cluster.Nodes.Take(3).ToList());
+        (await _cluster[0].ExecAsync("CREATE TABLE t (a UNIQUE)")).Status.Should().Be(200);
+        await _cluster.ConvergeAsync();
+        majority.ForEach(one => one.Kill());
+        await _cluster.WaitUntilAsync("node 4 has no quorum", async () => !await node.IsReadyAsync());
+        (await node.PostAsync("""{"command":"exec","query":"INSERT INTO t VALUES (1)","offline":true}""")).Status.Should().Be(202);
+        node.Kill();
+        majority.ForEach(one => one.Start());
+        await _cluster.WaitUntilAsync("the quorum is back", _cluster[0].IsReadyAsync);
+        (await _cluster[0].ExecOnceAsync("first", "INSERT INTO t VALUES (1)")).Status.Should().Be(200);
+        await _cluster.RestartAsync(node);
+
+        _scale = """{"spec":{"replicas":4}}""";
+        (await node.StopAsync()).Should().Be(0);
+
+        await Wait.ForAsync(() => node.Current().Should().Contain("may still be a member, because its outbox has offline writes"));
+        await _cluster.WaitForMembersAsync("0 1 2 3 4");
+    }
+
+    [Fact]
+    [Trait("Suite", "large")]
     public async Task Node_that_was_removed_while_it_was_down_joins_after_one_restart()
     {
         var node = _cluster[4];
