@@ -132,7 +132,7 @@ public sealed class OptionTests : IDisposable
         (await RunAsync("reset-time --json", HostAndPort)).Error.Should().Contain("needs no reset");
         await ShouldPrintAsync("members --csv", "https://127.0.0.1");
         await ShouldPrintAsync("members update 1 {node1} --csv", "{node1}");
-        (await RunAsync("members remove 9 --csv")).Error.Should().Contain("Node 9 is not a member");
+        (await RunAsync("members remove 9 --abandon-outbox --csv")).Error.Should().Contain("Node 9 is not a member");
         (await RunAsync("members remove 9 --json", HostAndPort)).Error.Should().Contain("Node 9 is not a member");
         await ShouldPrintAsync("compact", "main: ");
         await ShouldPrintAsync("verify --repair", "identical");
