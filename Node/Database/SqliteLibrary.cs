@@ -27,7 +27,7 @@ internal sealed unsafe class SqliteLibrary
     /// therefore share one limit, and a busy database may use more of it than the others. The limit is small, because the operating system
     /// caches the same pages; 256 MiB was not measurably faster. It does not change what statements do.
     /// </summary>
-    private const long CacheBytesMax = 48 * 1024 * 1024;
+    private static readonly long _cacheBytesMax = AvailableMemory.Part(16, 48 * 1024 * 1024);
 
     /// <summary>The beginnings of the compile options that describe the compiler and the threads of the operating system.</summary>
     private static readonly string[] _systemOptions = ["COMPILER=", "MUTEX_", "ATOMIC_INTRINSICS="];
@@ -151,7 +151,7 @@ internal sealed unsafe class SqliteLibrary
         lock (_countLock)
         {
             _databaseCount += change;
-            var bytes = CacheBytesMax + (_databaseCount * DatabaseOptions.OpenDatabaseBytes);
+            var bytes = _cacheBytesMax + (_databaseCount * DatabaseOptions.OpenDatabaseBytes);
             _ = Api.sqlite3_soft_heap_limit64(Math.Min(bytes, DatabaseOptions.OpenMemoryBytesMax / 4 * 3));
         }
     }

@@ -28,7 +28,6 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
     private static readonly TimeSpan _reportDelay = TimeSpan.FromMilliseconds(500);
 
     private readonly List<LaunchedNode> _nodes = [];
-    private StoredMembers? _stored;
     private Process? _command;
 
     /// <summary>Returns when all processes have exited.</summary>
@@ -44,7 +43,7 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
             foreach (var id in plan.Ids)
             {
                 stop.ThrowIfCancellationRequested();
-                _nodes.Add(new(id, [.. plan.CommandOf(id), .. JoinOptionsOf(id)], plan.Folder.LogOf(id)));
+                _nodes.Add(new(id, [.. plan.CommandOf(id)], plan.Folder.LogOf(id)));
             }
 
             await WaitUntilReadyAsync(stop);
@@ -134,7 +133,7 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
     /// <summary>A larger <c>n</c> grows the cluster. A smaller one would leave members down, and could cost the majority.</summary>
     private void RequireFittingMembers()
     {
-        if ((_stored = plan.Folder.ReadMembers()) is not { } stored)
+        if (plan.Folder.ReadMembers() is not { } stored)
         {
             return;
         }
@@ -161,12 +160,6 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
             );
         }
     }
-
-    /// <summary>A majority of new nodes would otherwise form a cluster of their own if the members need some seconds to start.</summary>
-    private string[] JoinOptionsOf(int id) =>
-        _stored?.Present.Where(member => member <= plan.NodeCount).ToList() is [_, ..] members && !members.Contains(id)
-            ? ["--join", string.Join(',', members.Select(member => plan.UrlOf(member)))]
-            : [];
 
     private async Task WaitUntilReadyAsync(CancellationToken stop)
     {

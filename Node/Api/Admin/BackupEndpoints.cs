@@ -456,6 +456,7 @@ internal sealed class BackupEndpoints(
         }
         catch (Exception e)
             when (e is StorageFailedException or (IOException and not (BadHttpRequestException or ConnectionResetException))
+                && !RequestErrors.IsChunkTooLarge(e)
                 && !context.Response.HasStarted
                 && !context.RequestAborted.IsCancellationRequested
             )

@@ -369,6 +369,7 @@ public sealed class AttackTests(ApiCluster api)
     [Theory]
     [InlineData("/query", "80000000")]
     [InlineData("/v2/pipeline", "80000000")]
+    [InlineData("/restore/shop", "80000000")]
     [InlineData("/transactions", "ffffffff")]
     public async Task Chunk_size_beyond_31_bits_returns_400(string path, string size) =>
         (await HeadAsync($"POST {path} HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n{size}\r\n{{}}\r\n0\r\n\r\n"))
