@@ -43,7 +43,7 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
             foreach (var id in plan.Ids)
             {
                 stop.ThrowIfCancellationRequested();
-                _nodes.Add(new(id, [.. plan.CommandOf(id)], plan.Folder.LogOf(id)));
+                _nodes.Add(new(id, plan.CommandOf(id), plan.Folder.LogOf(id)));
             }
 
             await WaitUntilReadyAsync(stop);
