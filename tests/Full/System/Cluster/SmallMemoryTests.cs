@@ -50,6 +50,34 @@ public sealed class SmallMemoryTests(ITestOutputHelper output) : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
+    public async Task Large_computed_values_in_several_databases_fit_on_every_node()
+    {
+        await using var cluster = await StartAsync();
+
+        var answers = await Task.WhenAll(Enumerable.Range(0, ClientCount).Select(WriteAsync));
+
+        answers.Should().OnlyContain(answer => answer.IsOk);
+        cluster.Nodes.Should().OnlyContain(node => node.IsRunning);
+        cluster.Logs.Should().NotContain("OutOfMemory");
+
+        async Task<Answer> WriteAsync(int client)
+        {
+            Task<Answer> SendAsync(ProcessNode node, string sql) =>
+                node.PostAsync($$"""{"command":"exec","database":"d{{client}}","query":"{{sql}}"}""");
+
+            (await cluster.Master.ExecAsync($"CREATE DATABASE d{client}")).IsOk.Should().BeTrue();
+            var answer = await SendAsync(cluster.Master, "CREATE TABLE t (v)");
+            for (var i = 0; i < 4 && answer.IsOk; i++)
+            {
+                answer = await SendAsync(cluster[client % cluster.Nodes.Count], "INSERT INTO t VALUES (randomblob(6000000))");
+            }
+
+            return answer;
+        }
+    }
+
+    [Fact]
     public async Task A_larger_request_size_needs_no_other_option()
     {
         await using var cluster = await StartAsync(nodeCount: 0, "--max-body", "16777216");
