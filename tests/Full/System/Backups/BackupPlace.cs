@@ -76,8 +76,10 @@ internal sealed class BackupPlace : IAsyncDisposable
     {
         if (_store is not null)
         {
-            if (await _store.ReadAsync(name, default) is var (stored, _))
+            var download = Path.Combine(Folder, $"{Guid.NewGuid():n}.download");
+            if (await ObjectDownload.TrySaveAsync(_store, name, download, onProgress: null, default))
             {
+                var stored = await File.ReadAllBytesAsync(download);
                 await (change(stored) is { } changed ? _store.WriteAsync(name, changed, default) : _store.DeleteAsync(name, default));
             }
 
