@@ -242,6 +242,8 @@ public sealed class ClusterDiagnosisTests
             ProblemKind.RestoreUnfinished => With(node with { Ready = false, AwaitsRestore = true }),
             ProblemKind.NoMajority or ProblemKind.MasterDown => ClusterOf("down down up"),
             ProblemKind.WritesBlocked => With(node with { BlockedWrites = [new("shop", 1, 9, null)] }),
+            ProblemKind.NodeWaiting => With(node with { Waiting = "Start node 2." }),
+            ProblemKind.OtherCluster => With(node with { ForeignNodes = [2] }),
             ProblemKind.MoveUnfinished => Cluster(node with { Moves = [new("shop", "leaving", "http://b")] }),
             ProblemKind.NodeBehind => With(node with { AppliedIndex = 1 }),
             ProblemKind.VersionsDiffer => With(node with { Versions = node.Versions with { Distdb = "2.0" } }),

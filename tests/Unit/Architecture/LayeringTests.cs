@@ -205,6 +205,7 @@ public sealed partial class LayeringTests
         "LogEnd",
         "LogFile",
         "NodeLock",
+        "CopyMark",
         "BackupFolder",
         "SqliteExtensions",
         "GeopolyFunctions",

@@ -1,9 +1,9 @@
 using DistDb.Node.Replication.Consensus;
-using DistDb.Node.Replication.Maintenance;
+using DistDb.Node.Replication.Members;
 using DistDb.Node.Storage;
 using DistDb.Node.Telemetry;
 
-namespace DistDb.Node.Replication.Members;
+namespace DistDb.Node.Replication.Maintenance;
 
 /// <summary>
 /// Turns a <see cref="DirectoryCopy"/> into an ordinary node. The node meets all voters, votes as if it had their newest log, and catches
