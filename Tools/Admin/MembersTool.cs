@@ -50,7 +50,7 @@ internal static class MembersTool
         var id = NodeArgument("The node to remove");
         var abandon = new Option<bool>("--abandon-outbox")
         {
-            Description = "Remove the node even if it has offline writes that the cluster has not committed; they are lost",
+            Description = "Remove the node even if it is down, or has offline writes that are not committed; such writes are lost",
         };
         var connection = new ConnectionOptions();
         var command = new Command("remove", "Remove a node permanently; if it is running, it stops") { id, abandon };

@@ -97,25 +97,32 @@ internal static class ClusterEndpoints
     }
 
     /// <summary>
-    /// Refuses the removal of a member whose outbox had writes at its last report. Every node gets the reports, so the node that has the
-    /// request decides, and the leader need not know of the operator's confirmation.
+    /// Refuses the removal of a member that has offline writes, or may have some. A node accepts them precisely when the others cannot
+    /// reach it, so an old report proves nothing. Every node gets the reports, so the leader need not know of the operator's confirmation.
     /// </summary>
     private static Failure? FindOfflineWrites(int id, StatusBuilder status)
     {
-        if (status.Cluster().Nodes.FirstOrDefault(node => node.Id == id) is not { Status.Outbox: { } outbox } member)
+        // Several intervals, so that a busy node does not count as unreachable.
+        const long ReportAgeMsMax = 3000;
+        var member = status.Cluster(listsDatabases: false).Nodes.FirstOrDefault(node => node.Id == id);
+        var count = member?.Status?.Outbox is { } outbox ? outbox.Waiting + outbox.Conflicts : 0;
+        var writes = $"{count} offline write{(count == 1 ? "" : "s")}";
+        var (problem, advice) = member switch
         {
-            return null;
-        }
-
-        var count = outbox.Waiting + outbox.Conflicts;
-        var writes = $"{count} offline write{(count == 1 ? "" : "s")} in its outbox";
-        return new(
-            FailureCode.Conflict,
-            (member.Reachable ? $"Node {id} has {writes}" : $"Node {id} does not respond, and had {writes} at its last report")
-                + ". No other node has a copy, so the node was not removed. "
-                + (member.Reachable ? "Let it submit its writes" : "Start it, let it submit its writes")
-                + ", and resolve their conflicts. To remove the node and lose its writes, add ?abandon_outbox=true."
-        );
+            { Status: not null, LastContactMs: < ReportAgeMsMax } when count == 0 => (null, ""),
+            { Reachable: true } when count > 0 => ($"has {writes} in its outbox", "Let it submit its writes, and resolve their conflicts."),
+            _ => (
+                $"does not respond, and may have offline writes in its outbox{(count == 0 ? "" : $"; it last reported {writes}")}",
+                "Start it first, if your clients send offline writes."
+            ),
+        };
+        return problem is null
+            ? null
+            : new(
+                FailureCode.Conflict,
+                $"Node {id} {problem}. No other node has a copy of such writes, so the node was not removed. {advice} To remove the node "
+                    + "and lose any offline writes, add ?abandon_outbox=true."
+            );
     }
 
     private static async Task<IResult> VerifyAsync(HttpContext context, OperatorVerifications verifications)

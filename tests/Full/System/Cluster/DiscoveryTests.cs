@@ -106,7 +106,9 @@ public sealed class DiscoveryTests : IAsyncLifetime, IDisposable
         // A removed node needs no other options either.
         await _cluster.WaitForMembersAsync("0 1 2 3 4");
         nodes[1].Kill();
-        await _cluster.WaitUntilAsync("it is removed", async () => (await nodes[0].DeleteAsync("/cluster/members/1")).Status == 200);
+        await _cluster.WaitUntilAsync("it is removed", async () =>
+            (await nodes[0].DeleteAsync("/cluster/members/1?abandon_outbox=true")).Status == 200
+        );
         await _cluster.WaitForMembersAsync("0 2 3 4");
         StartEmpty(nodes[1]);
         await _cluster.WaitForMembersAsync("0 1 2 3 4");

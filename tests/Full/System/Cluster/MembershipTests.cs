@@ -239,6 +239,7 @@ public sealed class MembershipTests(ITestOutputHelper output)
             cluster[0].Start();
             cluster[1].Start();
             await cluster.WaitUntilAsync("two nodes run", async () => await cluster[0].IsReadyAsync() && await cluster[1].IsReadyAsync());
+            (await RemoveAsync()).Error.Should().Contain("may have offline writes", "the other nodes have never heard of the write");
             (await cluster.Master.ExecAsync("INSERT INTO t VALUES ('offline')")).IsOk.Should().BeTrue();
             cluster[2].Start();
             await cluster.WaitUntilAsync("the master knows of the conflict", async () =>

@@ -140,7 +140,9 @@ public sealed class StatefulSetTests : IAsyncLifetime, IDisposable
     {
         var node = _cluster[4];
         node.Kill();
-        await _cluster.WaitUntilAsync("it is removed", async () => (await _cluster[0].DeleteAsync("/cluster/members/4")).Status == 200);
+        await _cluster.WaitUntilAsync("it is removed", async () =>
+            (await _cluster[0].DeleteAsync("/cluster/members/4?abandon_outbox=true")).Status == 200
+        );
 
         node.Start();
         (await node.WaitForExitAsync()).Should().Be(1);

@@ -192,7 +192,9 @@ public sealed class TlsClusterTests(TlsClusterTests.TlsCluster shared) : IClassF
             );
 
             // The members added the node through the link that it opened, but cannot connect to it.
-            await cluster.WaitUntilAsync("it is removed again", async () => (await cluster[0].DeleteAsync("/cluster/members/7")).IsOk);
+            await cluster.WaitUntilAsync("it is removed again", async () =>
+                (await cluster[0].DeleteAsync("/cluster/members/7?abandon_outbox=true")).IsOk
+            );
         }
         finally
         {

@@ -36,8 +36,9 @@ export function NodesTab() {
     await connection.request<PromoteAnswer>('/cluster/promote', { method: 'POST', body: { id } })
     notifications.show({ message: `Node ${id} is now the master` })
   }
+  const isDown = (id: number) => nodes.some(node => node.id === id && !node.reachable)
   const remove = async (id: number) => {
-    await connection.request<MembersAnswer>(`/cluster/members/${id}`, { method: 'DELETE' })
+    await connection.request<MembersAnswer>(`/cluster/members/${id}${isDown(id) ? '?abandon_outbox=true' : ''}`, { method: 'DELETE' })
     notifications.show({ message: `Node ${id} removed from the cluster` })
   }
   return (
@@ -118,6 +119,7 @@ export function NodesTab() {
         >
           <Text size="sm">
             Node {plan.id} will stop and lose its vote, and cannot reconnect. To add it again, start it with <code>--rebuild --join</code>.
+            {isDown(plan.id) && ' It does not respond, so any offline writes in its outbox will be lost.'}
           </Text>
         </ConfirmDialog>
       )}

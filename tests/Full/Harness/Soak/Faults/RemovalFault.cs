@@ -56,7 +56,7 @@ internal sealed class RemovalFault : Fault
     {
         try
         {
-            var answer = await host.DeleteAsync($"/cluster/members/{node}");
+            var answer = await host.DeleteAsync($"/cluster/members/{node}?abandon_outbox=true");
             return answer.IsOk ? true
                 : answer.Code is "outcome_unknown" ? null
                 : false;
