@@ -22,14 +22,11 @@ internal sealed record Pragma(string? Schema, string Name, string? Argument)
     /// <summary>Whether it reads or changes a value that is stored in the database and replicated.</summary>
     public bool IsStored => Name is "application_id" or "user_version";
 
-    /// <summary>Whether SQLite interprets the argument as true. Of a number, it takes the lowest byte of the leading integer.</summary>
-    public bool IsOn =>
-        Argument?.ToUpperInvariant() switch
-        {
-            ['0', 'X', .. var hex] => HasLowByte(hex.TakeWhile(char.IsAsciiHexDigit), NumberStyles.HexNumber),
-            [>= '0' and <= '9', ..] number => HasLowByte(number.TakeWhile(char.IsAsciiDigit), NumberStyles.None),
-            var word => word is "ON" or "TRUE" or "YES",
-        };
+    /// <summary>Whether SQLite interprets the argument as true. Of a number, it takes the leading integer.</summary>
+    public bool IsOn => IsTrue(mask: int.MaxValue);
+
+    /// <summary>The same for SQLite 3.53, which takes only the lowest byte of that integer.</summary>
+    public bool IsOnByLowestByte => IsTrue(mask: 0xff);
 
     /// <summary>Parses a statement. Returns null if it is not a valid PRAGMA.</summary>
     public static Pragma? Parse(string sql)
@@ -69,6 +66,16 @@ internal sealed record Pragma(string? Schema, string Name, string? Argument)
         return tokens.SkipSemicolons().AtEnd ? new(schema, name.ToLowerInvariant(), argument) : null;
     }
 
-    private static bool HasLowByte(IEnumerable<char> digits, NumberStyles style) =>
-        int.TryParse(string.Concat(digits), style, CultureInfo.InvariantCulture, out var number) && number > 0 && (byte)number != 0;
+    private bool IsTrue(int mask)
+    {
+        return Argument?.ToUpperInvariant() switch
+        {
+            ['0', 'X', .. var hex] => HasBits(hex.TakeWhile(char.IsAsciiHexDigit), NumberStyles.HexNumber),
+            [>= '0' and <= '9', ..] number => HasBits(number.TakeWhile(char.IsAsciiDigit), NumberStyles.None),
+            var word => word is "ON" or "TRUE" or "YES",
+        };
+
+        bool HasBits(IEnumerable<char> digits, NumberStyles style) =>
+            int.TryParse(string.Concat(digits), style, CultureInfo.InvariantCulture, out var number) && number > 0 && (number & mask) != 0;
+    }
 }

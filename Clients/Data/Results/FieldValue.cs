@@ -195,6 +195,11 @@ internal static class FieldValue
     private static double RealPrefix(string text)
     {
         var span = text.AsSpan().TrimStart();
+        if (span[(span is ['+' or '-', ..] ? 1 : 0)..].Equals("Inf", StringComparison.OrdinalIgnoreCase))
+        {
+            return span[0] == '-' ? double.NegativeInfinity : double.PositiveInfinity;
+        }
+
         for (var length = span.Length; length > 0; length--)
         {
             if (

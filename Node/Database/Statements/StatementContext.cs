@@ -17,14 +17,14 @@ internal readonly record struct StatementContext(bool MaySetPragma, bool IsAlter
     /// </summary>
     public bool MayCall(string function)
     {
-        var tokens = new SqlTokens(Sql ?? function);
+        var tokens = new SqlTokens(Sql ?? $"{function}(");
         while (!tokens.AtEnd)
         {
             if (tokens.TakeKeyword("DEFAULT") && tokens.Current is (SqlTokenKind.Symbol, "("))
             {
                 _ = tokens.TakeList();
             }
-            else if (tokens.Take().Text.Equals(function, StringComparison.OrdinalIgnoreCase))
+            else if (tokens.Take().Text.Equals(function, StringComparison.OrdinalIgnoreCase) && tokens.TakeSymbol('('))
             {
                 return true;
             }

@@ -45,9 +45,11 @@ internal sealed class TransactionSettings(Connection connection, StatementCache 
     /// <returns>Why it is rejected, or null.</returns>
     public Failure? Change(Pragma pragma)
     {
+        // Logs that were written with SQLite 3.53 must keep their effects.
+        var isOn = connection.Sqlite.sqlite3_libversion_number() < 3_054_000 ? pragma.IsOnByLowestByte : pragma.IsOn;
         switch (pragma.Name)
         {
-            case Pragma.ForeignKeys when !pragma.IsOn:
+            case Pragma.ForeignKeys when !isOn:
                 SwitchForeignKeysOff();
                 return null;
             case Pragma.ForeignKeys when !foreignKeys:
@@ -57,14 +59,14 @@ internal sealed class TransactionSettings(Connection connection, StatementCache 
                 // end of the transaction.
                 return null;
             case Pragma.LegacyAlterTable:
-                connection.UseLegacyAlterTable(pragma.IsOn);
-                IsLegacyAlterTable = pragma.IsOn;
+                connection.UseLegacyAlterTable(isOn);
+                IsLegacyAlterTable = isOn;
                 return null;
-            case Pragma.DeferForeignKeys when !pragma.IsOn && connection.HasForeignKeyViolation:
+            case Pragma.DeferForeignKeys when !isOn && connection.HasForeignKeyViolation:
                 return ForeignKeyViolation;
             case Pragma.DeferForeignKeys:
-                connection.DeferForeignKeys(pragma.IsOn);
-                _areForeignKeysDeferred = pragma.IsOn;
+                connection.DeferForeignKeys(isOn);
+                _areForeignKeysDeferred = isOn;
                 return null;
             default:
                 throw new System.Diagnostics.UnreachableException(pragma.Name);

@@ -50,6 +50,19 @@ public sealed class ConstraintCheckTests : IDisposable
     }
 
     [Fact]
+    public void Names_and_strings_are_not_mistaken_for_the_functions_in_defaults()
+    {
+        _database.Do(
+            "CREATE TABLE r(random DEFAULT (random()), log, d DEFAULT (log(10)))",
+            "ALTER TABLE r ALTER COLUMN random SET NOT NULL",
+            "ALTER TABLE r ADD CHECK (random <> 0 AND d IN ('log', 1))",
+            "ALTER TABLE r DROP COLUMN log"
+        );
+
+        _database.Fail("ALTER TABLE r ADD CHECK (\"random\" /* call */ () <> 0)").Code.Should().Be(FailureCode.Forbidden);
+    }
+
+    [Fact]
     public void Tables_with_random_defaults_and_triggers_can_be_altered()
     {
         _database.Do(

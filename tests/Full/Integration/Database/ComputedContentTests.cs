@@ -196,7 +196,7 @@ public sealed class ComputedContentTests : IDisposable
         _warnings.Should().ContainSingle().Which.Should().Match("*column \"due\" of the table \"t\"*(rowid = 2)*");
     }
 
-    /// <summary>Fills the table t, and replaces '+18 days' by a modifier that only a later SQLite might know, with the same results.</summary>
+    /// <summary>Fills the table t, and replaces '+18 days' by a modifier of a later SQLite that has the same results.</summary>
     private void WriteWithNewerSqlite(string table)
     {
         using var connection = Connection.OpenWriter(File);

@@ -292,7 +292,11 @@ public sealed class RoundTripTests(SharedNode shared) : IClassFixture<SharedNode
             var (loadCode, loadOutput) = await BashCommand.RunAsync(_folder.FullName, "sqlite3 -bail loaded.db < dump.sql");
             loadCode.Should().Be(0, loadOutput);
             var loaded = DatabaseContent.Of(PathOf("loaded.db"));
-            ShouldBe(expected, loaded, "dumped, and loaded by sqlite3");
+
+            // The program's SQLite may be older than 3.54, and then stores -0.0 in a numeric column as 0 or 0.0.
+            static List<string> WithPlainZeros(IEnumerable<string> rows) =>
+                [.. rows.Select(row => row.Replace("-0#8000000000000000", "0").Replace("| 0#0", "| 0"))];
+            ShouldBe(WithPlainZeros(expected), WithPlainZeros(loaded), "dumped, and loaded by sqlite3");
         }
 
         var imported = NewDatabase();
