@@ -31,7 +31,11 @@ internal sealed record NodeTuning(HttpLimits Http, ReplicationOptions Replicatio
         return this with
         {
             Http = http,
-            Replication = Replication with { Raft = FitToMemory(Replication.Raft) },
+            Replication = Replication with
+            {
+                Raft = FitToMemory(Replication.Raft),
+                Transactions = Replication.Transactions.FitTo(http.BodyBytesMax),
+            },
             Database = Database with { BusyTimeout = Replication.RequestTimeout, Extensions = loaded },
         };
     }

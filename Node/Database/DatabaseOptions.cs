@@ -221,7 +221,9 @@ internal sealed record DatabaseOptions
 
     /// <summary>If memory is scarce, a database's share is still enough for one query that uses all of its memory.</summary>
     private static SharedLimit CreateQueryMemory(long statementBytes) =>
-        new(Math.Clamp(AvailableMemory.Bytes / 3, 2 * statementBytes, LargestQueriesMax * statementBytes));
+        new(
+            long.CreateSaturating(Math.Clamp(AvailableMemory.Bytes / 3.0, 2.0 * statementBytes, (double)LargestQueriesMax * statementBytes))
+        );
 
     /// <summary>
     /// Three clients can each use their full number of threads. Further clients get at least one thread each, until all threads are in use.

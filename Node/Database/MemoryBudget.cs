@@ -20,6 +20,9 @@ internal sealed class MemoryBudget(long bytesMax, long freeBytes = 0)
     /// </summary>
     public const long NodeFreeBytes = 32 << 10;
 
+    /// <summary>The <see cref="DefaultRequestBytesMax"/> if memory is not scarce.</summary>
+    public const long RequestBytesWithPlenty = 16 << 20;
+
     /// <summary>The default limit, at most eight of the largest requests. Buffered data takes several times its size.</summary>
     public static long DefaultBytesMax { get; } = AvailableMemory.Part(16, 128 << 20);
 
@@ -27,7 +30,7 @@ internal sealed class MemoryBudget(long bytesMax, long freeBytes = 0)
     /// The default size of the largest request or transaction. A write takes about twenty times its size on the leader, and must also fit
     /// on every follower, which cannot refuse it.
     /// </summary>
-    public static long DefaultRequestBytesMax { get; } = AvailableMemory.Part(64, 16 << 20);
+    public static long DefaultRequestBytesMax { get; } = AvailableMemory.Part(64, RequestBytesWithPlenty);
 
     /// <summary>The error if a request or transaction gets no memory before it has any effect.</summary>
     public static Failure Exhausted { get; } = ExhaustedBut("Nothing was done; try again in a moment.");

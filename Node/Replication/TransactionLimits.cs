@@ -60,6 +60,13 @@ internal sealed record TransactionLimits
     /// </summary>
     public long ResultBytesMax { get; init; } = 63 << 20;
 
+    /// <summary>The limits for a node whose <c>--max-body</c> may be above its default. A transaction then also gets that size.</summary>
+    public TransactionLimits FitTo(long requestBytesMax) =>
+        this with
+        {
+            BytesMax = Math.Max(BytesMax, Math.Min(requestBytesMax, MemoryBudget.RequestBytesWithPlenty)),
+        };
+
     /// <summary>The properties that operators can set.</summary>
     public static SettingList<TransactionLimits> Definitions { get; } =
         new SettingList<TransactionLimits>()
