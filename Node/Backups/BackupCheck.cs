@@ -365,7 +365,8 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
             // backups.
             var mayHaveGap = backup.Timeline != log.Head.Timeline.ShortId && next != long.MaxValue;
             var (last, timeMs) = Follow(log, point.Index, point.LastWrite, next - 1, mayHaveGap, cancellation);
-            var lacksWrites = archives.Count > 0 && !mayHaveGap && next != long.MaxValue && last + 1 < next;
+            var endsEarly = last + 1 < next || (log.LastIndex < next && backups.Exists(one => one.Index == next && one.HasArchive == true));
+            var lacksWrites = archives.Count > 0 && !mayHaveGap && next != long.MaxValue && endsEarly;
             if (lacksWrites && log.EndOfGapAfter(new(last)) is null && log.LastIndex <= last)
             {
                 _problems.Add(DescribeEarlyEnd(next));
