@@ -347,7 +347,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             _memberRequests = new(Raft, transport, _memberManager, runtime);
             Members = new(Id, folder, founder, Timeouts, _memberRequests, Availability, runtime);
             _formation = new(options, cluster, Log, Directory, own, founder, Raft, transport, time, logger);
-            _copyWatch = new(_copy, Log, Raft, Timelines, options.SearchTime, time, logger);
+            _copyWatch = new(_copy, Log, Raft, Timelines, options.SearchTime, runtime, logger);
             _membership = new(Directory, own, Raft, Members, logger);
 
             // Messages

@@ -1,4 +1,5 @@
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Members;
 using DistDb.Node.Replication.Writes;
 using Microsoft.VisualBasic.FileIO;
 using static DistDb.Tests.Scenarios.ScenarioCluster;
@@ -58,22 +59,21 @@ public sealed class CopiedDirectoryTests
     }
 
     [Scenario]
-    public async Task An_operator_can_declare_a_copy_current()
+    public async Task A_copy_of_a_running_node_is_recognized_if_it_overwrites_the_directory_after_a_crash()
     {
         await using var cluster = await StartAsync(_ => Electing);
-        await TenantCluster.StopAllAsync(cluster, _ => { });
-        Move(cluster, 0);
-        await cluster.StartAsync(0);
-        await cluster.StartAsync(1);
-        var advice = ((WriteResult.NotDone)await cluster.InsertAsync(0, "refused")).Failure.Detail;
+        var folder = cluster.FolderOf(0).Path;
+        var copied = Directory.GetFiles(folder, CopyMark.Pattern);
+        await Task.Delay(TimeSpan.FromSeconds(10), cluster.Time);
+        await cluster.InsertAsync(0, "later");
+        await cluster.UntilAsync(() => !Array.TrueForAll(copied, File.Exists), "a mark is replaced", TimeSpan.FromSeconds(11));
+        await cluster.CrashAsync(0);
+        await cluster.StopAsync(2);
 
-        await cluster.StopAsync(0);
-        var marks = Directory.GetFiles(cluster.FolderOf(0).Path, "identity-*");
-        advice.Should().Contain("identity-*");
-        Array.ForEach(marks, File.Delete);
+        Array.ForEach(copied, mark => File.WriteAllBytes(mark, []));
         await cluster.StartAsync(0);
 
-        await UntilReadyAsync(cluster);
+        cluster[0].Monitor.View.Wait.Should().Contain("copy of its data directory");
     }
 
     [ScenarioTheory]

@@ -279,6 +279,16 @@ internal sealed class ProcessCluster : IAsyncDisposable
         return leader!;
     }
 
+    /// <summary>Starts all nodes of a new cluster, and makes sure that one of them is not the leader.</summary>
+    public async Task StartWithFollowerAsync(ProcessNode follower)
+    {
+        StartAll();
+        await WaitUntilReadyAsync();
+        await follower.StopAsync();
+        await FindLeaderAsync();
+        await RestartAsync(follower);
+    }
+
     /// <summary>
     /// Runs work that an election may rightly make fail, such as a transaction. A busy machine causes elections, so the work runs again if
     /// it has failed and the term has changed meanwhile, at most twice.

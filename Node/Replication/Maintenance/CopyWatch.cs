@@ -1,3 +1,5 @@
+using DistDb.Node.Platform;
+using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Members;
 using DistDb.Node.Storage;
@@ -17,11 +19,16 @@ internal sealed class CopyWatch(
     RaftLoop raft,
     TimelineGuard timelines,
     TimeSpan searchTime,
-    TimeProvider time,
+    NodeRuntime runtime,
     ILogger logger
 )
 {
-    private readonly long _startedAt = time.GetTimestamp();
+    /// <summary>A copy that overwrites the directory after a crash is recognized if it is older than this. Copying takes time too.</summary>
+    private static readonly TimeSpan _markInterval = TimeSpan.FromSeconds(10);
+
+    private readonly long _startedAt = runtime.Time.GetTimestamp();
+    private (LogIndex Index, long? At) _marked = (storage.LastIndex, null);
+    private Task _marking = Task.CompletedTask;
     private Task _branching = Task.CompletedTask;
 
     /// <summary>Called every few dozen milliseconds.</summary>
@@ -29,12 +36,13 @@ internal sealed class CopyWatch(
     {
         if (!copy.IsUnconfirmed)
         {
+            RefreshMark();
             return;
         }
 
         if (copy.Compared is not var (newest, isWholeCluster))
         {
-            copy.Compare(mayBeAlone: time.GetElapsedTime(_startedAt) >= searchTime);
+            copy.Compare(mayBeAlone: runtime.Time.GetElapsedTime(_startedAt) >= searchTime);
             if (copy.Compared is { } result)
             {
                 raft.VoteAsIf(result.Newest);
@@ -50,6 +58,17 @@ internal sealed class CopyWatch(
             {
                 copy.Confirm();
             }
+        }
+    }
+
+    /// <summary>On another thread, because a hanging disk must not stop the node's periodic work.</summary>
+    private void RefreshMark()
+    {
+        var isDue = _marked.At is not { } at || runtime.Time.GetElapsedTime(at) >= _markInterval;
+        if (isDue && storage.LastIndex != _marked.Index && _marking.IsCompleted)
+        {
+            _marked = (storage.LastIndex, runtime.Time.GetTimestamp());
+            _marking = runtime.Run(copy.RefreshMark).LogFailureAsync(logger, "Marking the data directory");
         }
     }
 }

@@ -16,6 +16,8 @@ internal sealed partial class DirectoryCopy : IDisposable
     private readonly MemberDirectory _directory;
     private readonly IPeerTransport _transport;
     private readonly ILogger _logger;
+    private readonly Lock _markLock = new();
+    private bool _isDisposed;
     private volatile bool _isUnconfirmed;
     private volatile Comparison? _comparison;
 
@@ -32,7 +34,7 @@ internal sealed partial class DirectoryCopy : IDisposable
         }
         else
         {
-            RenewMark();
+            ChangeMark(_mark.Renew);
         }
     }
 
@@ -59,16 +61,25 @@ internal sealed partial class DirectoryCopy : IDisposable
     /// <summary>Makes the copy the original.</summary>
     public void Confirm()
     {
-        RenewMark();
+        ChangeMark(_mark.Renew);
         _isUnconfirmed = false;
     }
 
-    /// <summary>Makes copies that were taken while the node ran recognizable, even if they overwrite this directory.</summary>
-    public void Dispose()
+    /// <summary>Makes all earlier copies recognizable, even if they overwrite this directory. It may block on the disk.</summary>
+    public void RefreshMark()
     {
         if (!IsUnconfirmed)
         {
-            RenewMark();
+            ChangeMark(_mark.Refresh);
+        }
+    }
+
+    public void Dispose()
+    {
+        RefreshMark();
+        lock (_markLock)
+        {
+            _isDisposed = true;
         }
     }
 
@@ -92,11 +103,17 @@ internal sealed partial class DirectoryCopy : IDisposable
     }
 
     /// <summary>The previous mark stays valid if this fails, so a full disk need not keep the node from starting.</summary>
-    private void RenewMark()
+    private void ChangeMark(Action change)
     {
         try
         {
-            _mark.Renew();
+            lock (_markLock)
+            {
+                if (!_isDisposed)
+                {
+                    change();
+                }
+            }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -53,8 +53,8 @@ internal sealed class OwnMembership(
                 : null
             : copy.MissingVoters is [_, ..] voters
                 ? $"This node runs on a copy of its data directory, which may lack acknowledged writes, so it does not vote until it has "
-                    + $"met {Describe(voters)}. Start the missing nodes. If that is impossible, and the copy was made after this node last "
-                    + $"ran, delete the files {CopyMark.Pattern} in its directory, and restart it."
+                    + $"met {Describe(voters)}. Start the missing nodes, or upgrade them if they run an older release. If they will not "
+                    + "return, remove them, or without a majority use distdb recover."
                 : null;
 
     /// <summary>The ids of the members.</summary>

@@ -80,7 +80,7 @@ internal sealed class NodeReadiness(
                 "This node is not a member of the cluster, or has not been added yet.",
             ReadinessAspect.Membership when availability.AwaitsVote =>
                 "This node is not a voter yet, so it cannot replace another node. It becomes a voter when it has caught up.",
-            ReadinessAspect.Membership when availability.IsUnconfirmedCopy => availability.Wait
+            ReadinessAspect.Membership when availability.IsUnconfirmedCopy && raft.Leadership.Leader is not null => availability.Wait
                 ?? "This node runs on a copy of its data directory, and has not caught up with the other nodes yet.",
             ReadinessAspect.Progress => progress.FindProblem() ?? FindLateTrip(),
             ReadinessAspect.Content when IsSuspect => repair.View is { } task ? $"{task.Reason} {task.Step}" : null,

@@ -73,10 +73,7 @@ public sealed class BusyDatabaseTests : IDisposable
         await TestExtension.CompileAsync(Extensions);
         string[] options = ["--extensions", Extensions, "--drain-timeout", "1s"];
         await using var cluster = ProcessCluster.Create(2, _ => options, id => id == 2 ? _slow : []);
-        cluster[0].Start();
-        cluster[1].Start();
-        await cluster.WaitUntilAsync("another node leads", cluster.Master.IsReadyAsync);
-        await cluster.RestartAsync(cluster[2]);
+        await cluster.StartWithFollowerAsync(cluster[2]);
         await RunAsync(cluster.Master, "main", "CREATE TABLE t AS SELECT nap(600000) AS n");
         await cluster.WaitUntilAsync("it is stuck", async () =>
             (await cluster[2].PostAsync("""{"command":"query","query":"SELECT 1","consistency":"strong","timeout_ms":500}""")).Code

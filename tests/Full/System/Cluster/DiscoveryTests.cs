@@ -24,12 +24,13 @@ public sealed class DiscoveryTests : IAsyncLifetime, IDisposable
         Start(1, 11, "--peers", Name);
         await _cluster.WaitUntilAsync("the missing name is reported", () => _cluster[0].Log.Contains("Cannot resolve db.test"));
         Publish(10, 11);
-        await _cluster.WaitUntilReadyAsync();
+        await _cluster.WaitUntilAsync("the missing node is reported", () => _cluster[0].Log.Contains("Waiting for node 2"));
         (await AddressesAsync(_cluster[0])).Should().EndWith("http://undiscovered-2.invalid");
-        (await _cluster[0].ExecAsync("CREATE TABLE t AS SELECT 7 AS a")).Status.Should().Be(200);
 
         // The last initial node and an additional one. Neither has to be in the DNS.
         Start(2, 12, "--peers", Name);
+        await _cluster.WaitUntilReadyAsync();
+        (await _cluster[0].ExecAsync("CREATE TABLE t AS SELECT 7 AS a")).Status.Should().Be(200);
         Start(3, 13, "--peers", Name);
         await _cluster.WaitForMembersAsync("0 1 2 3");
         await WaitForAddressesAsync();

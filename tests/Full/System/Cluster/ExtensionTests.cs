@@ -67,11 +67,7 @@ public sealed class ExtensionTests : IAsyncLifetime
         await using var cluster = ProcessCluster.Create(2, _ => ["--extensions", _folder.FullName], id => id == 2 ? other : []);
 
         // If node 2 were the leader, the two others would mark their files, and the database would get an alarm instead of a repair.
-        cluster.StartAll();
-        await cluster.WaitUntilReadyAsync();
-        await cluster[2].StopAsync();
-        await cluster.FindLeaderAsync();
-        await cluster.RestartAsync(cluster[2]);
+        await cluster.StartWithFollowerAsync(cluster[2]);
         await cluster.WaitUntilReadyAsync();
         (await cluster.FindLeaderAsync()).Id.Should().NotBe(2);
 

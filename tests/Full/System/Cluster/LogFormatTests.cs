@@ -24,7 +24,7 @@ public sealed class LogFormatTests
                 return answer.Status == 503
                     && answer.Json.GetProperty("status").GetString() == "not_ready"
                     && !leader.GetProperty("ok").GetBoolean()
-                    && leader.GetProperty("detail").GetString()!.Contains("cannot reach node 1", StringComparison.Ordinal);
+                    && leader.GetProperty("detail").GetString()!.Contains("waiting for node 1", StringComparison.Ordinal);
             }
             catch (HttpRequestException)
             {
