@@ -106,6 +106,9 @@ internal sealed unsafe class SqliteLibrary
     /// <summary>SQLite's version, such as <c>3.55.0</c>.</summary>
     public string Version { get; }
 
+    /// <summary>The same as a number, such as 3,055,000.</summary>
+    public int VersionNumber => Api.sqlite3_libversion_number();
+
     /// <summary>Whether the limits of memory and stack are enforced. False if the application had already used the same library.</summary>
     public bool LimitsStatements { get; }
 

@@ -46,7 +46,7 @@ internal sealed class TransactionSettings(Connection connection, StatementCache 
     public Failure? Change(Pragma pragma)
     {
         // Logs that were written with SQLite 3.53 must keep their effects.
-        var isOn = connection.Sqlite.sqlite3_libversion_number() < 3_054_000 ? pragma.IsOnByLowestByte : pragma.IsOn;
+        var isOn = connection.Library.VersionNumber < 3_054_000 ? pragma.IsOnByLowestByte : pragma.IsOn;
         switch (pragma.Name)
         {
             case Pragma.ForeignKeys when !isOn:

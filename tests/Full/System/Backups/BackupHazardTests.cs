@@ -330,8 +330,11 @@ public sealed class BackupHazardTests
         await Wait.ForAsync(async () => (await place.CheckAsync()).Output.Should().Contain("later backups were made without --archive"));
     }
 
-    [Fact]
-    public async Task Check_fails_for_a_copy_of_the_archive_that_ends_before_the_last_backups()
+    /// <param name="writeCount">The writes before each later backup. With one, no entry lies between two backups.</param>
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public async Task Check_fails_for_a_copy_of_the_archive_that_ends_before_the_last_backups(int writeCount)
     {
         // Without the backups, no archive file would be closed for an hour.
         await using var place = new BackupPlace();
@@ -344,14 +347,18 @@ public sealed class BackupHazardTests
         Array.ForEach(Directory.GetFiles(place.Archive, "distdb-log-*.db"), file =>
             File.Copy(file, Path.Combine(copy, Path.GetFileName(file)))
         );
-        (await cluster.Master.ExecAsync("CREATE TABLE t (a)")).IsOk.Should().BeTrue();
-        var copied = (await cluster.Master.ExecAsync("INSERT INTO t VALUES (1)")).Index;
-        await cluster.WaitUntilAsync("there are later writes between two backups", async () =>
+        for (var round = 0; round < 3; round++)
         {
-            (await cluster.Master.ExecAsync("INSERT INTO t VALUES (1)")).IsOk.Should().BeTrue();
-            var backups = BackupName.Find(Directory.GetFiles(place.Backups).Select(path => Path.GetFileName(path)));
-            return backups is [.., var older, var newer] && newer.Index > Math.Max(copied, older.Index + 1);
-        });
+            var index = 0L;
+            for (var i = 0; i < writeCount; i++)
+            {
+                index = (await cluster.Master.ExecAsync($"CREATE TABLE t{round}_{i} (a)")).Index;
+            }
+
+            await cluster.WaitUntilAsync("a backup has the writes", () =>
+                BackupName.Find(Directory.GetFiles(place.Backups).Select(path => Path.GetFileName(path))).Any(b => b.Index >= index)
+            );
+        }
 
         var ofCopy = await place.ToolAsync("backup", "--check", "--from", place.Backups, "--archive", copy);
         var ofOriginal = await place.CheckAsync();

@@ -482,6 +482,14 @@ public sealed class RoundTripTests(SharedNode shared) : IClassFixture<SharedNode
 
     private static void ShouldBe(IReadOnlyList<string> expected, IReadOnlyList<string> actual, string way)
     {
+        // A numeric column stores the real -2^63 as the equal integer, but as a real if it comes from a text. No literal can express that.
+        const string Lowest = "-9.223372036854776E+18#c3e0000000000000";
+        if (way.StartsWith("dumped", StringComparison.Ordinal))
+        {
+            expected = [.. expected.Select(row => row.Replace(Lowest, $"{long.MinValue}"))];
+            actual = [.. actual.Select(row => row.Replace(Lowest, $"{long.MinValue}"))];
+        }
+
         actual
             .SequenceEqual(expected)
             .Should()
