@@ -23,7 +23,7 @@ internal sealed class CopyWatch(
     ILogger logger
 )
 {
-    /// <summary>A copy that overwrites the directory after a crash is recognized if it is older than this. Copying takes time too.</summary>
+    /// <summary>A copy that overwrites the directory after a crash is recognized if it is older than this.</summary>
     private static readonly TimeSpan _markInterval = TimeSpan.FromSeconds(10);
 
     private readonly long _startedAt = runtime.Time.GetTimestamp();

@@ -7,7 +7,7 @@ namespace DistDb.Node.Replication.Members;
 
 /// <summary>
 /// Decides when a node with a new log may vote, and logs what it waits for. A log is new at the beginning of a cluster, but also if it was
-/// lost. In the second case, the node no longer knows its earlier votes, and another vote could elect a leader that lacks acknowledged
+/// lost. In the second case, the node has forgotten its earlier votes, and another vote could elect a leader that lacks acknowledged
 /// writes. A new cluster therefore begins only if all of its nodes report that they have no history. A majority is not enough, because the
 /// missing node may be the one with the data, and would then continue as a second cluster.
 /// </summary>
