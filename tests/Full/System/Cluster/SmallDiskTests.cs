@@ -15,10 +15,7 @@ public sealed class SmallDiskTests
     {
         await using var cluster = ProcessCluster.Create(2, _ => ["--host", "127.0.0.1"]);
         using var disk = SmallDisk.Mount(Path.Combine(cluster[2].Folder, "databases"), 6 << 10);
-        cluster[0].Start();
-        cluster[1].Start();
-        await cluster.WaitUntilAsync("another node leads", cluster.Master.IsReadyAsync);
-        await cluster.RestartAsync(cluster[2]);
+        await cluster.StartWithFollowerAsync(cluster[2]);
         (await cluster.Master.ExecAsync("CREATE TABLE t(id INTEGER PRIMARY KEY, b BLOB)")).Status.Should().Be(200);
         for (var id = 0; id < 10; id++)
         {
