@@ -27,7 +27,7 @@ internal sealed class CopyWatch(
     private static readonly TimeSpan _markInterval = TimeSpan.FromSeconds(10);
 
     private readonly long _startedAt = runtime.Time.GetTimestamp();
-    private (LogIndex Index, long? At) _marked = (storage.LastIndex, null);
+    private (LogIndex Index, long At) _marked = (storage.LastIndex, runtime.Time.GetTimestamp());
     private Task _marking = Task.CompletedTask;
     private Task _branching = Task.CompletedTask;
 
@@ -64,8 +64,7 @@ internal sealed class CopyWatch(
     /// <summary>On another thread, because a hanging disk must not stop the node's periodic work.</summary>
     private void RefreshMark()
     {
-        var isDue = _marked.At is not { } at || runtime.Time.GetElapsedTime(at) >= _markInterval;
-        if (isDue && storage.LastIndex != _marked.Index && _marking.IsCompleted)
+        if (runtime.Time.GetElapsedTime(_marked.At) >= _markInterval && storage.LastIndex != _marked.Index && _marking.IsCompleted)
         {
             _marked = (storage.LastIndex, runtime.Time.GetTimestamp());
             _marking = runtime.Run(copy.RefreshMark).LogFailureAsync(logger, "Marking the data directory");
