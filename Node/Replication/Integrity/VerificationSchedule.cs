@@ -44,8 +44,9 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     // When the databases with a known difference are examined next, and the pause after that.
     private readonly Dictionary<string, (long AtMs, long PauseMs)> _repetitions = [];
 
-    // When the copy of each bad database is examined, and the pause before the next examination if this copy is bad too.
-    private readonly Dictionary<string, (long AtMs, long PauseMs)> _copies = [];
+    // When the copy of each bad database is examined, the pause before the next examination if this copy is bad too, and whether all
+    // replicas were equal since.
+    private readonly Dictionary<string, (long AtMs, long PauseMs, bool WasEqual)> _copies = [];
 
     // When the current examination began.
     private long? _examiningSinceMs;
@@ -193,8 +194,10 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     public void Replaced(string database, long nowMs, bool needsAll = false)
     {
         // A tenant's next write can make each copy diverge before it is confirmed, and without a pause the node would copy in a loop.
-        var pauseMs = _copies.GetValueOrDefault(database).PauseMs;
-        _copies[database] = (nowMs + pauseMs, Math.Clamp(2 * pauseMs, RepetitionMinMs, RepetitionMaxMs));
+        // The replicas can also be equal between two such writes, so the pauses keep growing until a whole one passes without a copy.
+        var last = _copies.GetValueOrDefault(database);
+        var pauseMs = last.WasEqual && nowMs >= last.AtMs + last.PauseMs ? 0 : last.PauseMs;
+        _copies[database] = (nowMs + pauseMs, Math.Clamp(2 * pauseMs, RepetitionMinMs, RepetitionMaxMs), WasEqual: false);
         _bad.Add(database);
         _suspects.Add(database);
         _confirmed.Remove(database);
@@ -235,10 +238,10 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
             _differing.Add(database);
         }
 
-        if (isOfContent && result.Outcome == VerificationOutcome.Equal)
+        if (isOfContent && result.Outcome == VerificationOutcome.Equal && _copies.TryGetValue(database, out var copy))
         {
             // It is not enough that this node is healthy, because a tenant could make the files of two nodes diverge in turn.
-            _copies.Remove(database);
+            _copies[database] = copy with { WasEqual = true };
         }
 
         if (!isOfContent || result.Nodes.FirstOrDefault(n => n.Node == self) is not { Health: not ComparisonVerdict.Silent } verdict)
@@ -283,7 +286,11 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     {
         var hasPassed = isOfContent && result is { Scope: VerificationScope.All, ChecksIndexes: true };
         _bad.RemoveWhere(bad => !exists(bad) || (hasPassed && result.HealthOf(self) == ComparisonVerdict.Healthy));
-        _copies.Keys.Except(_bad).ToList().ForEach(database => _copies.Remove(database));
+        foreach (var (ended, _) in _copies.ExceptBy(_bad, copy => copy.Key).Where(c => nowMs >= c.Value.AtMs + c.Value.PauseMs).ToList())
+        {
+            _copies.Remove(ended);
+        }
+
         _suspects.UnionWith(_bad);
         isOfContent &= _bad.Count == 0;
         Plan(result, isOfContent, nowMs);

@@ -113,8 +113,30 @@ public sealed class VerificationScheduleTests
         _schedule.TakeSuspect(1099).Should().BeNull();
 
         _schedule.OnCompared("a", healthy, isOfContent: true);
-        _schedule.Replaced("a", 200);
-        _schedule.TakeSuspect(200).Should().Be("a");
+        _schedule.Replaced("a", 3100);
+        _schedule.TakeSuspect(3100).Should().Be("a");
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Replicas_that_are_equal_between_two_writes_do_not_end_the_pause_between_copies(bool isComparedAlone)
+    {
+        var healthy = Result(first: 8, ComparisonVerdict.Healthy) with { ChecksIndexes = true };
+        _schedule.Replaced("a", 0);
+        if (isComparedAlone)
+        {
+            _schedule.OnCompared("a", healthy, isOfContent: true);
+        }
+        else
+        {
+            _schedule.OnVerified(healthy, isOfContent: true, exists: _ => true, nowMs: 100);
+        }
+
+        _schedule.Replaced("a", 300);
+
+        _schedule.TakeSuspect(1299).Should().BeNull();
+        _schedule.TakeSuspect(1300).Should().Be("a");
     }
 
     [Fact]
