@@ -100,6 +100,40 @@ public sealed class CopiedDirectoryTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
+    public async Task A_copy_of_a_copied_cluster_begins_another_timeline()
+    {
+        await using var cluster = await StartAsync(_ => Electing);
+        List<Guid> timelines = [cluster[0].Topology.Timeline!.Id];
+
+        for (var i = 0; i < 2; i++)
+        {
+            await TenantCluster.StopAllAsync(cluster, node => Move(cluster, node));
+            await StartAllAsync(cluster);
+            timelines.Add(cluster[0].Topology.Timeline!.Id);
+        }
+
+        timelines.Should().OnlyHaveUniqueItems();
+    }
+
+    [ScenarioTheory]
+    [InlineData(3, "distdb recover on", "distdb members remove")]
+    [InlineData(5, "distdb members remove", "distdb recover")]
+    public async Task A_waiting_copy_advises_a_removal_only_if_there_is_a_leader(int size, string advice, string other)
+    {
+        await using var cluster = await StartAsync(size: size);
+        await cluster.CrashAsync(2);
+        await cluster.StopAsync(1);
+        Move(cluster, 1);
+        await cluster.Loop.DelayAsync(TimeSpan.FromSeconds(15));
+
+        await cluster.StartAsync(1);
+        await cluster.Loop.DelayAsync(TimeSpan.FromSeconds(1));
+
+        cluster[1].Monitor.View.Wait.Should().Contain(advice).And.NotContain(other);
+    }
+
+    [Scenario]
     public async Task Nodes_that_move_one_by_one_keep_their_timeline()
     {
         await using var cluster = await StartAsync(_ => Electing);

@@ -28,6 +28,8 @@ internal sealed class CopyWatch(
 
     private readonly long _startedAt = runtime.Time.GetTimestamp();
     private (LogIndex Index, long At) _marked = (storage.LastIndex, runtime.Time.GetTimestamp());
+
+    // Runs on another thread, because a hanging disk must not stop the node's periodic work.
     private Task _marking = Task.CompletedTask;
     private Task _branching = Task.CompletedTask;
 
@@ -48,7 +50,12 @@ internal sealed class CopyWatch(
                 raft.VoteAsIf(result.Newest);
             }
         }
-        else if (raft.Leadership.Leader is not null && storage.LastEntry.IsAtLeast(newest) && _branching.IsCompleted)
+        else if (
+            raft.Leadership.Leader is not null
+            && storage.LastEntry.IsAtLeast(newest)
+            && _branching.IsCompleted
+            && _marking.IsCompleted
+        )
         {
             if (isWholeCluster && timelines.LacksBranchAt(newest.Index.Value))
             {
@@ -56,12 +63,11 @@ internal sealed class CopyWatch(
             }
             else
             {
-                copy.Confirm();
+                _marking = runtime.Run(copy.Confirm).LogFailureAsync(logger, "Marking the data directory");
             }
         }
     }
 
-    /// <summary>On another thread, because a hanging disk must not stop the node's periodic work.</summary>
     private void RefreshMark()
     {
         if (runtime.Time.GetElapsedTime(_marked.At) >= _markInterval && storage.LastIndex != _marked.Index && _marking.IsCompleted)

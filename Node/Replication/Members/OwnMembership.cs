@@ -44,18 +44,7 @@ internal sealed class OwnMembership(
         [.. cluster.Nodes.Where(node => node != Self && transport.IdentityOf(node) is not { IsJoining: false })];
 
     /// <summary>The nodes that this node has to meet before it may vote, as sentences with advice; null if there are none.</summary>
-    public string? Wait =>
-        storage.IsVotingSuspended && storage.LastIndex == LogIndex.Zero && !cluster.IsJoining && !transport.HasMetCluster
-            ? MissingFounders is [_, ..] founders
-                ? $"This node has no data, and is waiting for {Describe(founders)}, because a new cluster starts only when all of its "
-                    + "nodes are running. Start the missing nodes with the same <n>, and without --join. If the cluster exists already, "
-                    + "start a node that has its data."
-                : null
-            : copy.MissingVoters is [_, ..] voters
-                ? $"This node runs on a copy of its data directory, which may lack acknowledged writes, so it does not vote until it has "
-                    + $"met {Describe(voters)}. Start the missing nodes, or upgrade them if they run an older release. If they will not "
-                    + "return, remove them, or without a majority use distdb recover."
-                : null;
+    public string? Wait => WaitForFounders ?? WaitForVoters;
 
     /// <summary>The ids of the members.</summary>
     public IReadOnlyList<int> MemberIds => [.. directory.Membership.Members.Select(member => member.Id.Value)];
@@ -69,6 +58,30 @@ internal sealed class OwnMembership(
     /// member.
     /// </summary>
     private bool HasFoundCluster => (cluster.HasSeeds && transport.HasMetCluster) || _isNewcomer;
+
+    private string? WaitForFounders =>
+        storage.IsVotingSuspended
+        && storage.LastIndex == LogIndex.Zero
+        && !cluster.IsJoining
+        && !transport.HasMetCluster
+        && MissingFounders is [_, ..] founders
+            ? $"This node has no data, and is waiting for {Describe(founders)}, because a new cluster starts only when all of its nodes "
+                + "are running. Start the missing nodes with the same <n>, and without --join. If the cluster exists already, start a "
+                + "node that has its data."
+            : null;
+
+    private string? WaitForVoters =>
+        copy.MissingVoters is [_, ..] voters
+            ? $"This node runs on a copy of its data directory, which may lack acknowledged writes, so it does not vote until it has met "
+                + $"{Describe(voters)}. Start the missing nodes, or upgrade them if they run an older release. If they will not return, "
+                + AdviceForLostVoters
+            : null;
+
+    /// <summary>A removal needs a leader, and a waiting copy does not count for a majority.</summary>
+    private string AdviceForLostVoters =>
+        raft.Leadership.Leader is not null
+            ? "remove them with distdb members remove <id> --abandon-outbox."
+            : "the nodes that may vote are not a majority. Stop all nodes, and use distdb recover on the one with the newest log.";
 
     /// <summary>Checks whether one of the initial nodes belongs to a cluster that does not have this node.</summary>
     public void Sweep() =>
