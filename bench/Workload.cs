@@ -16,7 +16,7 @@ internal enum Operation
     /// <summary>Insert 100 such rows in one transaction.</summary>
     Rows,
 
-    /// <summary>Read one row by key from the contacted node's local data.</summary>
+    /// <summary>Read one row by key on the contacted node, with the default consistency.</summary>
     Read,
 
     /// <summary>Read one row by key, linearizable.</summary>

@@ -22,7 +22,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: The replicas of {{ $labels.database }} differ, so it refuses writes and strong reads.
+          summary: The replicas of {{ $labels.database }} differ, so it serves only local reads.
           description: >-
             {{ $labels.reason }} Run distdb doctor, which advises a node, and then
             distdb verify --keep NODE --database {{ $labels.database }}.

@@ -45,6 +45,9 @@ internal sealed record WriteBatch(long TimeMs, ulong Seed, IReadOnlyList<LoggedW
     /// <summary>The bytes of idempotency keys that each database keeps, if the leader's disk is small; null for the usual limit.</summary>
     public long? RememberedBytesMax { get; init; }
 
+    /// <summary>Whether the leader has executed it so quickly that followers may defer it (ADR 62). It has no influence on the effect.</summary>
+    public bool IsQuick { get; init; }
+
     /// <summary>The lanes that it needs. By default, only that of its writes.</summary>
     public EntryScope Scope
     {

@@ -11,8 +11,8 @@ namespace DistDb.Node.Commands;
 ///            cluster id: 16 bytes, fingerprint of SQLite: optional text, SchemaPolicy: byte
 ///   kind 2   write batch
 ///            time: signed, scope, previous entry: signed, seed: 8 bytes, changes bytes max: signed,
-///            parts: byte (1 history, 2 remembered, 4 protocol), [protocol: signed], [remembered bytes max: signed], [history],
-///            count, count x (write, [summary])
+///            parts: byte (1 history, 2 remembered, 4 protocol, 8 quick), [protocol: signed], [remembered bytes max: signed],
+///            [history], count, count x (write, [summary])
 ///   kind 3   bootstrap with a later protocol than 17
 ///            as kind 1, protocol: signed
 /// scope      lane: text, is exclusive: bool, count, count x other lane: text
@@ -108,6 +108,7 @@ internal static class LogCommandCodec
     private const byte BatchHistory = 1;
     private const byte BatchRemembered = 2;
     private const byte BatchProtocol = 4;
+    private const byte BatchQuick = 8;
     private const byte FormPositional = 0;
     private const byte FormNamed = 1;
     private const byte FormCounters = 2;
@@ -188,6 +189,14 @@ internal static class LogCommandCodec
 
         _ = reader.ReadSigned();
         return ReadScope(ref reader);
+    }
+
+    /// <summary>Reads only <see cref="WriteBatch.IsQuick"/>; false if the entry is no batch.</summary>
+    /// <exception cref="InvalidDataException">The bytes are damaged.</exception>
+    public static bool IsQuick(ReadOnlySpan<byte> bytes)
+    {
+        var reader = new WireReader(bytes);
+        return reader.ReadByte() == KindWriteBatch && (ReadBatchHeader(ref reader).Parts & BatchQuick) != 0;
     }
 
     /// <summary>Writes a single command, to be sent from its origin to the leader.</summary>
@@ -795,6 +804,7 @@ internal static class LogCommandCodec
                 (batch.History is null ? 0 : BatchHistory)
                 | (batch.RememberedBytesMax is null ? 0 : BatchRemembered)
                 | (hasProtocol ? BatchProtocol : 0)
+                | (batch.IsQuick ? BatchQuick : 0)
             )
         );
         if (hasProtocol)
@@ -838,6 +848,10 @@ internal static class LogCommandCodec
         }
     }
 
+    private static (long TimeMs, EntryScope Scope, long Previous, ulong Seed, long ChangesBytesMax, byte Parts) ReadBatchHeader(
+        ref WireReader reader
+    ) => (reader.ReadSigned(), ReadScope(ref reader), reader.ReadSigned(), reader.ReadFixed64(), reader.ReadSigned(), reader.ReadByte());
+
     private static EntryScope ReadScope(ref WireReader reader) =>
         new(reader.ReadText()) { IsExclusive = reader.ReadBool(), Others = reader.ReadTexts() };
 
@@ -864,13 +878,8 @@ internal static class LogCommandCodec
 
     private static WriteBatch? ReadBatch(ref WireReader reader, bool isForHistory)
     {
-        var timeMs = reader.ReadSigned();
-        var scope = ReadScope(ref reader);
-        var previous = reader.ReadSigned();
-        var seed = reader.ReadFixed64();
-        var changesBytesMax = reader.ReadSigned();
-        var parts = reader.ReadByte();
-        if (parts > (BatchHistory | BatchRemembered | BatchProtocol))
+        var (timeMs, scope, previous, seed, changesBytesMax, parts) = ReadBatchHeader(ref reader);
+        if (parts > (BatchHistory | BatchRemembered | BatchProtocol | BatchQuick))
         {
             throw new InvalidDataException($"a batch has the unknown parts {parts}");
         }
@@ -903,6 +912,7 @@ internal static class LogCommandCodec
             History = history,
             ChangesBytesMax = changesBytesMax,
             RememberedBytesMax = rememberedBytesMax,
+            IsQuick = (parts & BatchQuick) != 0,
             Protocol = protocol,
         };
     }

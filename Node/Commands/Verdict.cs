@@ -15,7 +15,7 @@ internal abstract record VerdictOperation(string Name, long ComparedAt) : Operat
     public static bool IsOfClients(string name) => name != DatabaseName.Cluster && name != DatabaseName.HistoryQuery.Value;
 }
 
-/// <summary>Makes a database refuse writes and strong reads, until it is repaired, restored or dropped.</summary>
+/// <summary>Makes a database serve only local reads, until it is repaired, restored or dropped.</summary>
 /// <param name="Since">The first entry at which the replicas are known to differ.</param>
 /// <param name="Reason">The difference, as sentences for operators.</param>
 internal sealed record AlarmOperation(string Name, long ComparedAt, long Since, string Reason) : VerdictOperation(Name, ComparedAt);

@@ -37,6 +37,11 @@ internal sealed class Membership : IEquatable<Membership>
 
     public IEnumerable<NodeId> Voters { get; }
 
+    /// <summary>
+    /// Whether the next configuration may change the voters of a cluster that has two; see <see cref="MembershipRules.NeedsAnnouncement"/>.
+    /// </summary>
+    public bool AnnouncesChange { get; private init; }
+
     /// <summary>A membership of voters about which only the id is known.</summary>
     public static Membership OfVoters(IEnumerable<NodeId> voters) =>
         new(voters.Select(v => new Member(v, IsVoter: true, LogId: 0, Address: "")));
@@ -57,8 +62,14 @@ internal sealed class Membership : IEquatable<Membership>
             Find(id) is { LogId: var logId } ? [.. _removed.Where(r => r.Key != id), new(id, logId)] : _removed
         );
 
+    /// <summary>A copy with another value of <see cref="AnnouncesChange"/>. All other copies announce nothing.</summary>
+    public Membership WithAnnouncement(bool announces) => new(Members, _removed) { AnnouncesChange = announces };
+
     public bool Equals(Membership? other) =>
-        other is not null && Members.SequenceEqual(other.Members) && _removed.SequenceEqual(other._removed);
+        other is not null
+        && AnnouncesChange == other.AnnouncesChange
+        && Members.SequenceEqual(other.Members)
+        && _removed.SequenceEqual(other._removed);
 
     public override bool Equals(object? obj) => Equals(obj as Membership);
 

@@ -7,20 +7,26 @@ namespace DistDb.Node.Raft;
 /// Encodes configuration entries. They are stored as long as the log, so the format must never change. Integers are little endian.
 /// <code>
 /// count: 4 bytes, count x member, count: 4 bytes, count x removed
-/// member    id: 4 bytes, voter: byte (0, 1), log id: 8 bytes, length: 4 bytes, address: length bytes of UTF-8
+/// member    id: 4 bytes, role: byte, log id: 8 bytes, length: 4 bytes, address: length bytes of UTF-8
+/// role      0 learner, 1 voter, 2 voter in a configuration that announces a change
 /// removed   id: 4 bytes, log id: 8 bytes
 /// </code>
 /// </summary>
 internal static class MembershipCodec
 {
+    private const byte Learner = 0;
+    private const byte Voter = 1;
+    private const byte VoterBeforeChange = 2;
+
     public static byte[] Encode(Membership membership)
     {
         var bytes = new List<byte>();
+        var voter = membership.AnnouncesChange ? VoterBeforeChange : Voter;
         WriteInt32(bytes, membership.Members.Count);
         foreach (var member in membership.Members)
         {
             WriteInt32(bytes, member.Id.Value);
-            bytes.Add(member.IsVoter ? (byte)1 : (byte)0);
+            bytes.Add(member.IsVoter ? voter : Learner);
             WriteUInt64(bytes, member.LogId);
             var address = Encoding.UTF8.GetBytes(member.Address);
             WriteInt32(bytes, address.Length);
@@ -41,12 +47,14 @@ internal static class MembershipCodec
     public static Membership Decode(ReadOnlySpan<byte> bytes)
     {
         var members = new Member[ReadCount(ref bytes)];
+        var announcesChange = false;
         for (var i = 0; i < members.Length; i++)
         {
             var id = new NodeId(BinaryPrimitives.ReadInt32LittleEndian(Take(ref bytes, 4)));
-            var isVoter = Take(ref bytes, 1)[0] != 0;
+            var role = Take(ref bytes, 1)[0];
+            announcesChange |= role == VoterBeforeChange;
             var logId = BinaryPrimitives.ReadUInt64LittleEndian(Take(ref bytes, 8));
-            members[i] = new(id, isVoter, logId, Encoding.UTF8.GetString(Take(ref bytes, ReadCount(ref bytes))));
+            members[i] = new(id, role != Learner, logId, Encoding.UTF8.GetString(Take(ref bytes, ReadCount(ref bytes))));
         }
 
         var removed = new KeyValuePair<NodeId, ulong>[ReadCount(ref bytes)];
@@ -63,7 +71,7 @@ internal static class MembershipCodec
 
         try
         {
-            return new(members, removed);
+            return new Membership(members, removed).WithAnnouncement(announcesChange);
         }
         catch (ArgumentException e)
         {

@@ -1,6 +1,6 @@
 namespace DistDb.Node.Raft;
 
-/// <summary>The rule for valid configuration changes. Applies to all proposals (thesis §4.1).</summary>
+/// <summary>The rules for valid configuration changes. They apply to all proposals (thesis §4.1).</summary>
 internal static class MembershipRules
 {
     /// <summary>
@@ -15,4 +15,16 @@ internal static class MembershipRules
                 !m.IsVoter || before.Find(m.Id) is not { IsVoter: true, LogId: not 0 and var known } || known == m.LogId
             );
     }
+
+    /// <summary>
+    /// Whether a change must wait until a configuration has announced it. Each of two voters relies on being part of every majority (see
+    /// <see cref="RaftNode.KnowsAllCommits"/>). But a change takes effect as soon as the leader has it, and the leader could then commit
+    /// alone, or with a promoted learner. The announcement is committed by the old voters, so the other voter has it by that time. A voter
+    /// whose log is lost can neither confirm an announcement nor serve reads, so replacing that log needs none.
+    /// </summary>
+    public static bool NeedsAnnouncement(Membership before, Membership after) =>
+        !before.AnnouncesChange
+        && before.Voters.Count() == 2
+        && !before.Voters.SequenceEqual(after.Voters)
+        && before.Members.All(m => !m.IsVoter || (after.Find(m.Id)?.LogId ?? m.LogId) == m.LogId);
 }

@@ -128,7 +128,7 @@ internal sealed partial class RaftNode
     /// term, that no other configuration is uncommitted, that this node remains a voter, and that at most one voter is added or removed
     /// (thesis §4.1, and the bug found in it later). A new voter must have reported that it may vote, so it must have been a learner
     /// before. The same applies to a voter whose log id is recorded for the first time; a recorded log id of a voter cannot be changed.
-    /// False means that nothing was appended and nothing will be by this call.
+    /// A change of two voters must have been announced. False means that nothing was appended and nothing will be by this call.
     /// <para>A new voter also requires that everything before the configuration is committed. Otherwise the node could receive uncommitted
     /// entries without the one that makes it a voter; see <see cref="LastEntryFor"/>.</para>
     /// </summary>
@@ -142,6 +142,7 @@ internal sealed partial class RaftNode
             || membership.Find(Id) is not { IsVoter: true } self
             || self.LogId != _logId
             || !MembershipRules.MayFollow(Membership, membership)
+            || MembershipRules.NeedsAnnouncement(Membership, membership)
             || (CommitIndex < _log.LastIndex && membership.Voters.Except(Membership.Voters).Any())
             || membership.Members.Any(AddsUnconfirmedVoter)
         )

@@ -22,6 +22,25 @@ internal sealed partial class RaftNode
     /// </summary>
     public TimeSpan? Now { get; set; }
 
+    /// <summary>
+    /// The last entry that another node may commit with the help of this one. Later entries are this node's own, and another leader could
+    /// commit those only together with an entry of its term. A restarted node does not remember what it has committed itself, so it begins
+    /// with the end of its log.
+    /// </summary>
+    public LogIndex LastReceived { get; private set; }
+
+    /// <summary>
+    /// Whether no node has committed anything after <see cref="CommitIndex"/>, so that this node can serve linearizable reads without a
+    /// leader or a clock. That is so if it is one of two voters, and knows that all entries it has received are committed: every majority
+    /// includes this node, until it receives the announcement of a change (ADR 52).
+    /// </summary>
+    public bool KnowsAllCommits =>
+        _voters.Length == 2
+        && !Membership.AnnouncesChange
+        && MayCampaign
+        && Membership.Members.All(m => !m.IsVoter || m.LogId != 0)
+        && LogIndex.Max(LastReceived, MembershipIndex) <= CommitIndex;
+
     /// <summary>Whether a commit may wait for the end of a lease, which no message will report.</summary>
     private bool WaitsForLease => _leases?.OnMajority > CommitIndex;
 

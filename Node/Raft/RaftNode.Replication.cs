@@ -266,6 +266,7 @@ internal sealed partial class RaftNode
         Invariant.Check(index >= _log.BaseIndex && index <= _log.LastIndex, "the log begins where the snapshot ends");
         CommitIndex = LogIndex.Max(CommitIndex, index);
         _commitHandedOut = LogIndex.Max(_commitHandedOut, index);
+        LastReceived = _log.LastIndex;
         _log.Memberships.Reload();
         FollowMembership();
         if (Role == Role.Follower && Leader is { } leader)
@@ -394,10 +395,12 @@ internal sealed partial class RaftNode
             if (known is null)
             {
                 _log.Append(entry);
+                LastReceived = entry.Index;
             }
             else if (known != entry.Term)
             {
                 _log.TruncateFrom(entry.Index, entry);
+                LastReceived = entry.Index;
             }
         }
 

@@ -70,6 +70,7 @@ internal sealed partial class RaftNode
         VotedFor = hardState.VotedFor;
         CommitIndex = commitIndex;
         _commitHandedOut = commitIndex;
+        LastReceived = _log.LastIndex;
         Invariant.Check(commitIndex <= _log.LastIndex, "committed entries are in the log");
         Invariant.Check(commitIndex >= _log.BaseIndex, "entries removed from the log were committed and applied");
         ShortenElectionTimer();

@@ -17,6 +17,9 @@ internal static class LogEntries
     public static WriteBatch? ReadForHistory(this Entry entry) =>
         entry.Kind == EntryKind.Command ? LogCommandCodec.DecodeForHistory(entry.Data.Span) : null;
 
+    /// <inheritdoc cref="WriteBatch.IsQuick"/>
+    public static bool IsQuick(this Entry entry) => entry.Kind == EntryKind.Command && LogCommandCodec.IsQuick(entry.Data.Span);
+
     /// <summary>The lanes that the entry needs; null if it changes no file.</summary>
     public static EntryScope? ReadScope(this Entry entry) =>
         entry.Kind switch

@@ -556,6 +556,8 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
 
     void IRaftEvents.EntriesReceived(IReadOnlyList<Entry> entries) => Scheduler.Received(entries);
 
+    bool IRaftEvents.AreChangesAnnounced => Applied.Rules.Protocol >= ProtocolVersion.AnnouncedChanges;
+
     void IRaftEvents.Committed(LogIndex index) => Scheduler.Committed(index);
 
     void IRaftEvents.MembershipChanged(ClusterView view) => _membership.OnMembershipChanged(view);

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
+using DistDb.Data;
 using DistDb.Node.Commands;
 using DistDb.Tools.Client;
 
@@ -73,7 +74,7 @@ internal static class CompactTool
     private static async Task<IEnumerable<string>> ListAsync(ClusterConnection cluster, CancellationToken cancellation)
     {
         var all = await cluster.SendAsync(
-            node => cluster.Client.GetDatabasesAsync(node, "*", hasDetails: true, cancellation),
+            node => cluster.Client.GetDatabasesAsync(node, "*", hasDetails: true, DistDbConsistency.Leased, cancellation),
             cancellation
         );
         return all.Where(d => d.Problem is null && d.Name != DatabaseName.HistoryQuery.Value).Select(d => d.Name);

@@ -25,7 +25,7 @@ internal sealed class BenchReport(BenchReport.Plan plan, LoadResult result)
     /// <param name="Mix">The operations and their weights.</param>
     /// <param name="Clients">Number of concurrent clients.</param>
     /// <param name="Through">The nodes that receive the requests.</param>
-    /// <param name="IsStrong">Whether reads are linearizable.</param>
+    /// <param name="IsStrong">Whether each read asks a majority.</param>
     /// <param name="Target">The database or table created for the run.</param>
     internal sealed record Plan(LoadMix Mix, int Clients, string Through, bool IsStrong, string Target);
 
@@ -114,7 +114,7 @@ internal sealed class BenchReport(BenchReport.Plan plan, LoadResult result)
             json.WriteStartObject();
             json.WriteNumber("clients", plan.Clients);
             json.WriteString("through", plan.Through);
-            json.WriteString("consistency", plan.IsStrong ? "strong" : "local");
+            json.WriteString("consistency", plan.IsStrong ? "strong" : "leased");
             json.WriteNumber("seconds", Math.Round(result.Elapsed.TotalSeconds, 3));
             json.WriteStartArray("operations");
             foreach (var (name, latencies) in Lines)

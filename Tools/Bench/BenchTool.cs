@@ -27,7 +27,7 @@ internal static class BenchTool
         var warmUp = IntegerOption.Create("--warm-up", "Warm-up time before the measurement", "seconds", 1, 0, 3600);
         var through = new Option<string>("--through") { Description = "Nodes that receive the requests", DefaultValueFactory = _ => "all" };
         through.AcceptOnlyFromAmong(_throughs);
-        var strong = new Option<bool>("--strong") { Description = "Use linearizable reads" };
+        var strong = new Option<bool>("--strong") { Description = "Ask a majority for each read, instead of using a lease" };
         var rows = IntegerOption.Create("--rows", "Number of rows for reads and updates", "rows", 1000, 1, 1_000_000);
         var bytes = IntegerOption.Create("--value-bytes", "Text size of each row", "bytes", 100, 1, 1_000_000);
         var database = new Option<string?>("--database", "-d")

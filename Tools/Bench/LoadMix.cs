@@ -94,7 +94,7 @@ internal sealed class LoadTable
     /// <param name="database">Database for the table; null to create a new one.</param>
     /// <param name="rows">Number of rows for updates and reads.</param>
     /// <param name="valueBytes">Length of the text in each row.</param>
-    /// <param name="isStrong">Whether reads are linearizable.</param>
+    /// <param name="isStrong">Whether each read asks a majority.</param>
     /// <param name="token">The clients' token, or null.</param>
     public LoadTable(string? database, int rows, int valueBytes, bool isStrong, string? token)
     {

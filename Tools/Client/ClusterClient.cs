@@ -159,18 +159,29 @@ internal sealed class ClusterClient : IDisposable
     /// <summary>Gets databases, sorted by name.</summary>
     /// <param name="names">Patterns with <c>*</c> and <c>?</c>, separated by commas.</param>
     /// <param name="hasDetails">Whether to get their schemas, which opens each of them on the node.</param>
-    public async Task<List<DatabaseAnswer>> GetDatabasesAsync(Uri node, string names, bool hasDetails, CancellationToken cancellation) =>
-        [.. (await GetCatalogAsync(node, names, hasDetails, cancellation)).Databases];
+    public async Task<List<DatabaseAnswer>> GetDatabasesAsync(
+        Uri node,
+        string names,
+        bool hasDetails,
+        DistDbConsistency consistency,
+        CancellationToken cancellation
+    ) => [.. (await GetCatalogAsync(node, names, hasDetails, consistency, cancellation)).Databases];
 
     /// <summary>Like <see cref="GetDatabasesAsync"/>, but returns all pages as one, with the databases that have moved.</summary>
-    public async Task<DatabasesAnswer> GetCatalogAsync(Uri node, string names, bool hasDetails, CancellationToken cancellation)
+    public async Task<DatabasesAnswer> GetCatalogAsync(
+        Uri node,
+        string names,
+        bool hasDetails,
+        DistDbConsistency consistency,
+        CancellationToken cancellation
+    )
     {
         List<DatabaseAnswer> all = [];
         for (var after = ""; ; )
         {
             var path =
                 $"/databases?names={Uri.EscapeDataString(names)}&details={(hasDetails ? "true" : "false")}"
-                + $"&after={Uri.EscapeDataString(after)}";
+                + $"&after={Uri.EscapeDataString(after)}&consistency={consistency.ToString().ToLowerInvariant()}";
             var page = await GetAsync<DatabasesAnswer>(node, path, cancellation);
             all.AddRange(page.Databases);
             if (page.Next is null)

@@ -27,6 +27,9 @@ internal sealed class MatchingDatabases
         _provider = cluster.CreateProviderCluster(retryTime);
     }
 
+    /// <summary>The consistency of the listing, and of the reads of all connections.</summary>
+    public required DistDbConsistency Consistency { get; init; }
+
     /// <summary>The matching databases that had moved to another cluster at the last listing.</summary>
     public IReadOnlyList<string> Moved { get; private set; } = [];
 
@@ -48,7 +51,7 @@ internal sealed class MatchingDatabases
     public async Task<List<DatabaseAnswer>> ListAsync(CancellationToken cancellation)
     {
         var catalog = await _cluster.SendAsync(
-            node => _cluster.Client.GetCatalogAsync(node, _pattern, hasDetails: false, cancellation),
+            node => _cluster.Client.GetCatalogAsync(node, _pattern, hasDetails: false, Consistency, cancellation),
             cancellation,
             _provider.RetryTimeMax
         );
@@ -69,11 +72,10 @@ internal sealed class MatchingDatabases
 
     /// <summary>Opens a connection. That sends nothing.</summary>
     /// <param name="database">The database's name.</param>
-    /// <param name="consistency">The consistency of its reads.</param>
-    public DistDbConnection Open(string database, DistDbConsistency consistency)
+    public DistDbConnection Open(string database)
     {
         var connection = ToolSql.Open(_provider, database, _timeout);
-        connection.Consistency = consistency;
+        connection.Consistency = Consistency;
         return connection;
     }
 
@@ -84,6 +86,6 @@ internal sealed class MatchingDatabases
         // A token for some databases loses the dropped one, and the node then does not reveal whether it exists.
         || (
             failure is { Code: ErrorCodes.Forbidden, Server: { } node }
-            && await _cluster.Client.GetDatabasesAsync(node, database, hasDetails: false, cancellation) is []
+            && await _cluster.Client.GetDatabasesAsync(node, database, hasDetails: false, Consistency, cancellation) is []
         );
 }

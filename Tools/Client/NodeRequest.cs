@@ -19,7 +19,7 @@ internal sealed record NodeRequest(string Command, string Sql)
     /// <summary>Idempotency key: a repeated write is applied once.</summary>
     public string? Id { get; init; }
 
-    /// <summary><c>strong</c> for a linearizable read; null for a local read.</summary>
+    /// <summary>The consistency of a read; null for the default.</summary>
     public string? Consistency { get; init; }
 
     /// <summary>The node applies the log up to this index before it reads; 0 for no wait.</summary>

@@ -24,8 +24,6 @@ internal static class ToolSql
         // A script or a dump must have the same effect in every operator's time zone.
         var connection = new DistDbConnection("Accept UTC=true", provider)
         {
-            // Operators need their tools most when there is no majority.
-            Consistency = DistDbConsistency.Local,
             DefaultTimeout = (int)Math.Ceiling(timeout.TotalSeconds),
             Session = { TransactionDuration = timeout },
         };

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using DistDb.Data;
 using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Migrate;
@@ -82,7 +83,10 @@ internal static class MigrateTool
                     : parsed.GetValue(baseline) is not null ? MigrationMode.Baseline
                     : MigrationMode.Apply;
                 using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
-                var databases = new MatchingDatabases(cluster, parsed.GetValue(pattern)!, settings.TimeoutOr(_fileTimeout), _retryTime);
+                var databases = new MatchingDatabases(cluster, parsed.GetValue(pattern)!, settings.TimeoutOr(_fileTimeout), _retryTime)
+                {
+                    Consistency = DistDbConsistency.Strong,
+                };
                 var run = new MigrationRun(databases, files, mode, console.Error)
                 {
                     Parallelism = parsed.GetValue(parallel),

@@ -135,7 +135,7 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
     {
         try
         {
-            await using var connection = databases.Open(state.Name, DistDbConsistency.Strong);
+            await using var connection = databases.Open(state.Name);
             connection.DefaultTimeout = Math.Min(connection.DefaultTimeout, ReadTimeoutS);
             if (BaselineNumber is { } number)
             {

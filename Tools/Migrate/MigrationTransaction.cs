@@ -71,7 +71,7 @@ internal sealed class MigrationTransaction
             );
         }
 
-        await using var connection = _databases.Open(_database.Name, DistDbConsistency.Strong);
+        await using var connection = _databases.Open(_database.Name);
         var needsChecks = _steps.Exists(step => CheckedExecution.IsNeededFor(step.Statement, _database));
         return !needsChecks && !CountsRows && await TryWriteAsync(connection, cancellation)
             ? []

@@ -10,17 +10,10 @@ namespace DistDb.Tools.Shell;
 /// Writes are refused, because nothing would record in which databases they have succeeded.
 /// </summary>
 /// <param name="databases">The databases.</param>
-/// <param name="consistency">The consistency of the reads.</param>
 /// <param name="mode">The output format.</param>
 /// <param name="output">Output for results.</param>
 /// <param name="errors">Output for everything else.</param>
-internal sealed class ManyDatabasesShell(
-    MatchingDatabases databases,
-    DistDbConsistency consistency,
-    OutputMode mode,
-    TextWriter output,
-    TextWriter errors
-)
+internal sealed class ManyDatabasesShell(MatchingDatabases databases, OutputMode mode, TextWriter output, TextWriter errors)
 {
     /// <summary>Enough to hide the round trips. The results of so many databases can wait in memory.</summary>
     private const int ReadAheadMax = 16;
@@ -123,7 +116,7 @@ internal sealed class ManyDatabasesShell(
     {
         try
         {
-            await using var connection = databases.Open(database, consistency);
+            await using var connection = databases.Open(database);
             return (await connection.QueryForUserAsync(sql, cancellation), null);
         }
         catch (DistDbException e)

@@ -172,7 +172,7 @@ internal sealed class ShellCommands
     {
         var cluster = _session.Cluster;
         var answer = await _session.SendAsync(
-            node => cluster.Client.GetDatabasesAsync(node, "*", hasDetails: true, cancellation),
+            node => cluster.Client.GetDatabasesAsync(node, "*", hasDetails: true, _session.Consistency, cancellation),
             cancellation
         );
         _session.Show(

@@ -280,8 +280,14 @@ internal sealed class ShellRunner
             var cluster = _session.Cluster;
             _completion.Databases =
             [
-                .. await cluster.Client.GetDatabasesAsync(cluster.Current, _session.Database, hasDetails: true, cancellation),
-                .. await cluster.Client.GetDatabasesAsync(cluster.Current, "*", hasDetails: false, cancellation),
+                .. await cluster.Client.GetDatabasesAsync(
+                    cluster.Current,
+                    _session.Database,
+                    hasDetails: true,
+                    DistDbConsistency.Local,
+                    cancellation
+                ),
+                .. await cluster.Client.GetDatabasesAsync(cluster.Current, "*", hasDetails: false, DistDbConsistency.Local, cancellation),
             ];
         }
         catch (Exception e) when (e is NodeFailure or OperationCanceledException or ObjectDisposedException)

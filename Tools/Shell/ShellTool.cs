@@ -27,8 +27,8 @@ internal static class ShellTool
         };
         var consistency = new Option<string>("--consistency")
         {
-            Description = "Read consistency: the node's local data, or linearizable with or without a lease",
-            DefaultValueFactory = _ => "local",
+            Description = "Read consistency: leased and strong reads are up to date; local reads may be old, but need no majority",
+            DefaultValueFactory = _ => "leased",
         };
         consistency.AcceptOnlyFromAmong(ShellSession.ConsistencyNames);
         var connection = new ConnectionOptions();
@@ -101,11 +101,8 @@ internal static class ShellTool
                 if (parsed.GetValue(pattern) is { } names)
                 {
                     var timeout = settings.TimeoutOr(ShellSession.StatementTimeout);
-                    var databases = new MatchingDatabases(cluster, names, timeout, ShellSession.RetryTime);
-                    return await new ManyDatabasesShell(databases, level, mode, output, configuration.Error).RunAsync(
-                        scripts,
-                        cancellation
-                    );
+                    var databases = new MatchingDatabases(cluster, names, timeout, ShellSession.RetryTime) { Consistency = level };
+                    return await new ManyDatabasesShell(databases, mode, output, configuration.Error).RunAsync(scripts, cancellation);
                 }
 
                 await using var session = new ShellSession(cluster, settings, output, configuration.Error, isInteractive)

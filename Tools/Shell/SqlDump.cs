@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
@@ -6,8 +5,9 @@ using DistDb.Node.Commands;
 namespace DistDb.Tools.Shell;
 
 /// <summary>
-/// Writes a database as an SQL script for this shell and sqlite3. All rows come from a single SELECT, so that they belong to one commit,
-/// and are streamed. Objects follow the ones they depend on; indexes and triggers come last, so that inserts do not fire triggers.
+/// Writes a database as an SQL script for this shell and sqlite3. The schema, the settings and all rows come from a single SELECT, so that
+/// they belong to one commit, and are streamed. Objects follow the ones they depend on; indexes and triggers come last, so that inserts do
+/// not fire triggers.
 /// <para>
 /// A full-text index without its own text cannot be built again: the application may have left rows out, or indexed other text. Its shadow
 /// tables are dumped instead, as sqlite3 does. Clients may not write to those, so the shell cannot load such a dump.
@@ -21,8 +21,13 @@ internal sealed class SqlDump(ShellSession session, TextWriter output)
     /// <summary>The last statement of a complete dump, without its semicolon.</summary>
     public const string LastStatement = "PRAGMA foreign_keys=ON";
 
-    /// <summary>SQLite allows at most 500 tables in a compound SELECT.</summary>
-    private const int TablesOfSelect = 480;
+    /// <summary>SQLite allows at most this many terms in a compound SELECT, so the tables are divided among subqueries.</summary>
+    private const int TermsOfSelect = 500;
+
+    // What stands instead of a table's position in the rows that describe the database.
+    private const int SchemaRow = -1;
+    private const int PragmaRow = -2;
+    private const int FullTextSettingRow = -3;
 
     /// <summary>
     /// Columns of a table that are selected individually. A SELECT may have 2000 columns, as many as a table, and the dump adds the table's
@@ -40,7 +45,7 @@ internal sealed class SqlDump(ShellSession session, TextWriter output)
     private List<DumpTable> _tables = [];
     private List<string> _shadows = [];
     private List<DumpObject> _seen = [];
-    private int _table;
+    private List<string> _settings = [];
     private int _insertTable;
     private bool _hasBegun;
 
@@ -48,7 +53,7 @@ internal sealed class SqlDump(ShellSession session, TextWriter output)
     public async Task RunAsync(CancellationToken cancellation)
     {
         var databases = await session.SendAsync(
-            node => session.Cluster.Client.GetDatabasesAsync(node, session.Database, hasDetails: true, cancellation),
+            node => session.Cluster.Client.GetDatabasesAsync(node, session.Database, hasDetails: true, session.Consistency, cancellation),
             cancellation
         );
         if (databases is [{ ForeignKeys: false }])
@@ -88,19 +93,23 @@ internal sealed class SqlDump(ShellSession session, TextWriter output)
     private void Add(SqlValue[] row)
     {
         var table = (int)row[0].Integer;
-        if (table < 0)
+        switch (table)
         {
-            _seen.Add(DumpSchema.Read(row[1..]));
-            return;
+            case SchemaRow:
+                _seen.Add(DumpSchema.Read(row[1..]));
+                break;
+            case PragmaRow:
+                _settings.Add($"PRAGMA {row[1].Text}={row[2].Integer};");
+                break;
+            case FullTextSettingRow:
+                var name = SqlName.Quote(row[1].Text);
+                _settings.Add($"INSERT INTO {name} ({name}, rank) VALUES ({SqlLiteral.Of(row[2])}, {SqlLiteral.Of(row[3])});");
+                break;
+            default:
+                Begin();
+                AddRow(table, row);
+                break;
         }
-
-        if (table != _table)
-        {
-            Begin();
-            _table = table;
-        }
-
-        AddRow(table, row);
     }
 
     private async Task DumpAsync(CancellationToken cancellation)
@@ -147,38 +156,10 @@ internal sealed class SqlDump(ShellSession session, TextWriter output)
             tables.Add(new("sqlite_sequence", ["name", "seq"]));
         }
 
-        _tables = tables;
-        _hasBegun = false;
-        if (tables.Count > TablesOfSelect)
-        {
-            session.Warn(
-                "The database has too many tables for a single query. If there are writes during the dump, its "
-                    + "tables may not be consistent with each other."
-            );
-        }
-
-        var first = 0;
-        do
-        {
-            (_seen, _table) = ([], -1);
-            await session.StreamAsync(Select(first), Add, cancellation);
-            Begin();
-            EndInsert();
-            first += TablesOfSelect;
-        } while (first < tables.Count);
-
-        foreach (var table in configured)
-        {
-            // Settings such as the ranking function, which are stored separately from the rows.
-            var query = $"SELECT k, v FROM {SqlName.Quote(table + "_config")} WHERE k <> 'version'";
-            var settings = await session.QueryAsync(query, cancellation);
-            foreach (var setting in settings)
-            {
-                var name = SqlName.Quote(table);
-                WriteLine($"INSERT INTO {name} ({name}, rank) VALUES ({SqlLiteral.Of(setting[0])}, {SqlLiteral.Of(setting[1])});");
-            }
-        }
-
+        (_tables, _seen, _settings, _hasBegun) = (tables, [], [], false);
+        await session.StreamAsync(Select(configured), Add, cancellation);
+        Begin();
+        EndInsert();
         foreach (var type in new[] { "index", "trigger" })
         {
             foreach (var one in _schema.Objects.Where(one => one.Type == type))
@@ -187,14 +168,7 @@ internal sealed class SqlDump(ShellSession session, TextWriter output)
             }
         }
 
-        foreach (var pragma in (string[])["user_version", "application_id"])
-        {
-            if (await session.QueryAsync($"PRAGMA {pragma}", cancellation) is [[{ Integer: not 0 } value]])
-            {
-                WriteLine($"PRAGMA {pragma}={value};");
-            }
-        }
-
+        _settings.ForEach(WriteLine);
         if (_schema.HasStatistics)
         {
             WriteLine("ANALYZE;");
@@ -208,36 +182,42 @@ internal sealed class SqlDump(ShellSession session, TextWriter output)
         WriteLine($"{LastStatement};");
     }
 
-    /// <summary>
-    /// Builds one SELECT for the schema and all rows of up to <see cref="TablesOfSelect"/> tables; each row starts with its table's
-    /// position.
-    /// </summary>
-    private string Select(int first)
+    /// <summary>Builds one SELECT for the schema, the settings and all rows. Each row starts with its table's position.</summary>
+    /// <param name="configured">The FTS5 tables whose settings, such as the ranking function, are stored separately from the rows.</param>
+    private string Select(List<string> configured)
     {
-        var tables = _tables.Skip(first).Take(TablesOfSelect).ToArray();
-        var width = tables.Select(table => Math.Min(table.Columns.Count, ColumnsOfSelect + 1)).Append(DumpSchema.ObjectColumnCount).Max();
-        var sql = new StringBuilder().Append(
-            CultureInfo.InvariantCulture,
-            $"SELECT -1, * {Nulls(DumpSchema.ObjectColumnCount)} FROM ({DumpSchema.ObjectsSql} ORDER BY m.rowid)"
-        );
-        for (var i = 0; i < tables.Length; i++)
+        var width = _tables.Select(table => Math.Min(table.Columns.Count, ColumnsOfSelect + 1)).Append(DumpSchema.ObjectColumnCount).Max();
+        var stored = _schema.StoredTables.Select(table => table.Name).ToHashSet();
+        List<string> terms =
+        [
+            .. configured.Select(table =>
+                $"SELECT {FullTextSettingRow}, {SqlLiteral.Of(SqlValue.From(table))}, k, v {Nulls(3)} "
+                + $"FROM {SqlName.Quote(table + "_config")} WHERE k <> 'version'"
+            ),
+            .. ((string[])["user_version", "application_id"]).Select(pragma =>
+                $"SELECT {PragmaRow}, '{pragma}', {pragma} {Nulls(2)} FROM pragma_{pragma}() WHERE {pragma} <> 0"
+            ),
+        ];
+        foreach (var (position, table) in _tables.Index())
         {
-            // NOT INDEXED returns the rows in key order.
-            var isStored = _schema.StoredTables.Any(table => table.Name == tables[i].Name);
-            List<string> columns = [.. tables[i].Columns.Take(ColumnsOfSelect).Select(Exactly)];
-            if (tables[i].Columns.Count > ColumnsOfSelect)
+            List<string> columns = [.. table.Columns.Take(ColumnsOfSelect).Select(Exactly)];
+            if (table.Columns.Count > ColumnsOfSelect)
             {
-                columns.Add(string.Join(" || ', ' || ", tables[i].Columns.Skip(ColumnsOfSelect).Select(AsSql)));
+                columns.Add(string.Join(" || ', ' || ", table.Columns.Skip(ColumnsOfSelect).Select(AsSql)));
             }
 
-            sql.Append(
-                CultureInfo.InvariantCulture,
-                $" UNION ALL SELECT {first + i}, {string.Join(", ", columns)} {Nulls(columns.Count)} FROM "
-                    + $"{SqlName.Quote(tables[i].Name)}{(isStored ? " NOT INDEXED" : "")}"
+            // NOT INDEXED returns the rows in key order.
+            terms.Add(
+                $"SELECT {position}, {string.Join(", ", columns)} {Nulls(columns.Count)} FROM {SqlName.Quote(table.Name)}"
+                    + (stored.Contains(table.Name) ? " NOT INDEXED" : "")
             );
         }
 
-        return sql.ToString();
+        // The schema stays out of the subqueries, which could give the types of its columns to other rows.
+        var schema = $"SELECT {SchemaRow}, * {Nulls(DumpSchema.ObjectColumnCount)} FROM ({DumpSchema.ObjectsSql} ORDER BY m.rowid)";
+        return Union([schema, .. terms.Chunk(TermsOfSelect).Select(part => $"SELECT * FROM ({Union(part)})")]);
+
+        static string Union(IEnumerable<string> selects) => string.Join(" UNION ALL ", selects);
 
         string Nulls(int columns) => string.Concat(Enumerable.Repeat(", NULL", width - columns));
     }

@@ -67,7 +67,7 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
         job switch
         {
             Job.Write => "exec INSERT, JSON over HTTP",
-            Job.Read => "query by key, local",
+            Job.Read => "query by key, leased",
             Job.StrongRead => "query by key, strong",
             _ => null,
         };

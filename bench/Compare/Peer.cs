@@ -9,7 +9,7 @@ internal enum Job
     /// <summary>Write a new row or key of about 100 bytes, flushed to disk by a majority.</summary>
     Write,
 
-    /// <summary>Read a row by key from the contacted node's local data.</summary>
+    /// <summary>Read a row by key on the contacted node: from its local data, or under DistDb's lease.</summary>
     Read,
 
     /// <summary>Read a row by key, linearizable.</summary>

@@ -101,7 +101,6 @@ public abstract class MissionCluster : IAsyncLifetime
                     command = "query",
                     query,
                     database,
-                    consistency = "strong",
                 }
             )
         );

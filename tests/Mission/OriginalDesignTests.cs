@@ -21,6 +21,18 @@ public sealed partial class OriginalDesignTests(QuickStartCluster cluster, Opera
     }
 
     [Fact]
+    public async Task A_read_on_another_node_sees_the_write_at_once()
+    {
+        await cluster.WriteAsync(node: 0, "CREATE TABLE counted (n)");
+
+        for (var n = 1; n <= 60; n++)
+        {
+            await cluster.WriteAsync(n % 3, $"INSERT INTO counted VALUES ({n})");
+            (await cluster.ReadAsync((n + 1) % 3, "SELECT max(n) FROM counted")).Should().Be($"[[{n}]]");
+        }
+    }
+
+    [Fact]
     public async Task Only_the_master_changes_the_schema()
     {
         const string Tables = "SELECT sql FROM sqlite_master WHERE name IN ('plans', 'drafts')";

@@ -69,6 +69,11 @@ internal sealed class SafetyChecker(int nodeCount, Membership initial, NodeId? r
         view.Term = core.Term;
         Check(core.CommitIndex >= view.Commit, "Commit never goes back", $"n{node.Id} went from {view.Commit} to {core.CommitIndex}");
         view.Commit = core.CommitIndex;
+        if (core.KnowsAllCommits)
+        {
+            Check(core.CommitIndex >= Committed, "Linearizable reads", $"n{node.Id} would read at {core.CommitIndex}, before {Committed}");
+        }
+
         if (core.Role != Role.Leader)
         {
             return;

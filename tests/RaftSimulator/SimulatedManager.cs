@@ -83,6 +83,7 @@ internal sealed class SimulatedManager(
             return;
         }
 
+        next = MembershipPolicy.StepTowards(core.Membership, next);
         if (CoreTampering.TryProposeMembership(core, next, sabotage))
         {
             trace.Add($"proposes {next} as members", node.Id, number: core.LastIndex.Value);

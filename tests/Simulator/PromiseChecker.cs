@@ -1,6 +1,8 @@
+using System.Runtime.CompilerServices;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Storage;
@@ -181,6 +183,9 @@ internal sealed class PromiseChecker
         }
     }
 
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_core")]
+    private static extern ref RaftNode CoreOf(RaftLoop loop);
+
     private static Alarm? AlarmOf(ClusterNode node, string database) => node.Replica.Applied.Rules.Alarms.GetValueOrDefault(database);
 
     /// <summary>A write that is sent during an alarm succeeds only if an earlier entry has ended that alarm (ADR 9).</summary>
@@ -246,9 +251,9 @@ internal sealed class PromiseChecker
     }
 
     /// <summary>
-    /// A node with a lease would read all that any node has committed. Clients rarely read within the few milliseconds in which a broken
-    /// rule shows, so this is checked at each message: a leader sends some with each commit. It includes frozen nodes, which may wake at
-    /// any time.
+    /// A node with a lease, or one of two voters, would read all that any node has committed. Clients rarely read within the few
+    /// milliseconds in which a broken rule shows, so this is checked at each message: a leader sends some with each commit. It includes
+    /// frozen nodes, which may wake at any time.
     /// </summary>
     private void CheckLeases()
     {
@@ -261,6 +266,11 @@ internal sealed class PromiseChecker
                 {
                     _cluster.Fail($"Under its lease, node {node.Id} would read at entry {index}, after {committed} was committed.");
                 }
+            }
+
+            if (CoreOf(node.Replica.Raft) is { KnowsAllCommits: true, CommitIndex: var known } && known < _committed)
+            {
+                _cluster.Fail($"As one of two voters, node {node.Id} would read at entry {known}, after {_committed} was committed.");
             }
         }
     }

@@ -49,7 +49,7 @@ internal sealed record SimulationSettings
             Archives = random.Next(4) == 0,
             BeginsPostponed = random.Next(3) == 0,
             PauseFactor = random.Pick(1, 3, 3, 10),
-            UsesLeases = random.Next(2) == 0,
+            UsesLeases = random.Next(8) > 0,
             HasExtension = random.Next(2) == 0,
             ReaderCount = random.Pick(1, 4),
             OpenDatabasesMax = random.Pick(2, 1000, 1000),

@@ -43,6 +43,12 @@ mutate lease-of-removed-node 3 Raft/LeaseHolders.cs 'now < holder.HeldUntil' \
   '@ && (!BUG || progress.GetValueOrDefault(id) is { RemovedAt: null })'
 mutate lease-pauses-in-sleep 0 $lease 'runtime.Uptime < grant' '(BUG ? runtime.Time.GetElapsedTime(0) : runtime.Uptime) < grant'
 
+# Broken rules for one of two voters that reads alone.
+mutate pair-ignores-received - Raft/RaftNode.Reads.cs 'LogIndex.Max(LastReceived,' 'LogIndex.Max(BUG ? default : LastReceived,'
+mutate pair-forgets-own-commits - Raft/RaftNode.cs 'LastReceived = _log.LastIndex;' 'if (!BUG) @'
+mutate pair-ignores-announcement - Raft/RaftNode.Reads.cs '!Membership.AnnouncesChange' '(BUG || @)'
+mutate change-not-announced - Raft/MembershipRules.cs '!before.AnnouncesChange' '!BUG && @'
+
 # Broken rules of numbered ids.
 mutate outdated-number-executed 0 Database/Writes/IdempotencyStore.cs 'number > last ? null' '(BUG && number < last) || @'
 
@@ -109,7 +115,7 @@ mutate offline-ignores-results 0 Commands/GeneratedKeys.cs 'FindDifference(resul
 
 # Broken rules for deferred entries and closed databases.
 scheduler=Replication/Writes/WriteScheduler.cs
-mutate read-misses-deferred 0 $scheduler 'return deferral is { CatchUp' 'return !BUG && deferral is { CatchUp'
+mutate read-misses-deferred 0 $scheduler 'return deferral is { IsLate' 'return !BUG && deferral is { IsLate'
 mutate subscriber-is-deferred 0 $scheduler '!_host.HasSubscribers(lane)' '(BUG || @)'
 mutate own-write-is-deferred 0 $scheduler '!_pending.HasWritesTo(lane)' '(BUG || @)' '&& _pending.HasWritesTo(name)' '@ && !BUG'
 mutate deferral-outlasts-pause 0 Replication/Writes/Deferral.cs '|| !traffic.IsBusy' '@ && !BUG'

@@ -171,7 +171,8 @@ internal sealed class ProcessNode : IDisposable
     public Task<Answer> QueryAsync(string sql, params object?[] parameters) => SendAsync("query", sql, parameters, id: null, Seen.Index);
 
     /// <summary>A read of whatever the node has applied.</summary>
-    public Task<Answer> LocalQueryAsync(string sql, params object?[] parameters) => SendAsync("query", sql, parameters, id: null);
+    public Task<Answer> LocalQueryAsync(string sql, params object?[] parameters) =>
+        SendAsync("query", sql, parameters, id: null, consistency: "local");
 
     /// <summary>A linearizable read.</summary>
     public Task<Answer> StrongQueryAsync(string query) =>
@@ -287,7 +288,14 @@ internal sealed class ProcessNode : IDisposable
         return new(context.PlaintextStream);
     }
 
-    private Task<Answer> SendAsync(string command, string query, object?[] parameters, string? id, long? minIndex = null) =>
+    private Task<Answer> SendAsync(
+        string command,
+        string query,
+        object?[] parameters,
+        string? id,
+        long? minIndex = null,
+        string? consistency = null
+    ) =>
         PostAsync(
             JsonSerializer.SerializeToUtf8Bytes(
                 new
@@ -297,6 +305,7 @@ internal sealed class ProcessNode : IDisposable
                     @params = parameters,
                     id,
                     min_index = minIndex,
+                    consistency,
                 },
                 _json
             )

@@ -513,16 +513,7 @@ internal sealed class BackupEndpoints(
 
     private static bool IsLocal(HttpRequest request) => request.Query["consistency"] == "local";
 
-    private static bool IsStrong(HttpRequest request) =>
-        request.Query["consistency"].ToString() switch
-        {
-            "" or "strong" or "leased" => true,
-            "local" => false,
-            var text => throw new RequestRejectedException(
-                FailureCode.BadRequest,
-                $"Unknown consistency \"{text}\"; use \"local\", \"leased\" or \"strong\". Nothing was done."
-            ),
-        };
+    private static bool IsStrong(HttpRequest request) => ConsistencyParameter.Read(request).IsStrong;
 
     private void Describe(HttpResponse response, string type, string fileName, long index)
     {

@@ -27,12 +27,14 @@ internal static class ClusterEndpoints
         cluster.MapDelete("/members/{id:int}", RemoveAsync).Needs(TokenRole.Admin);
         cluster.MapPost("/reset-time", ResetTimeAsync).Needs(TokenRole.Admin);
         cluster.MapPost("/verify", VerifyAsync).Needs(TokenRole.Admin);
-        cluster
-            .MapGet("/settings", (ClusterTopology topology) =>
-                Results.Json(Settings(topology.SchemaPolicy), ApiJsonContext.Default.SharedSettings)
-            )
-            .Needs(TokenRole.Read);
+        cluster.MapGet("/settings", ShowSettingsAsync).Needs(TokenRole.Read);
         cluster.MapPut("/settings", ChangeSettingsAsync).Needs(TokenRole.Admin);
+    }
+
+    private static async Task<IResult> ShowSettingsAsync(HttpContext context, ClusterTopology topology)
+    {
+        await ConsistencyParameter.WaitForClusterAsync(context);
+        return Results.Json(Settings(topology.SchemaPolicy), ApiJsonContext.Default.SharedSettings);
     }
 
     private static async Task<IResult> PromoteAsync(HttpContext context, ClusterTopology topology, WriteService writes)

@@ -49,6 +49,9 @@ internal sealed class DatabaseCatalog(
     {
         var deadline = timeouts.NewDeadline();
         var index = position.Acknowledged;
+
+        // The caller has waited for the cluster's lane. A strong read of each database would let one alarm fail the whole list.
+        ReadConsistency consistency = new(MinIndex: selection.IsLocal ? default : position.AppliedOf(DatabaseName.Cluster));
         List<DatabaseAnswer> databases = [];
         var matching = Select(local.Names);
         var names = matching.SkipWhile(name => string.CompareOrdinal(name, selection.After) <= 0).Take(selection.Limit).ToList();
@@ -74,8 +77,11 @@ internal sealed class DatabaseCatalog(
                 }
             }
             catch (RequestRejectedException e)
-                when (bytes is not null && e.Failure.Code is FailureCode.Timeout or FailureCode.TooLarge or FailureCode.SqlError)
+                when ((bytes is not null || position.AppliedOf(name) < consistency.MinIndex)
+                    && e.Failure.Code is FailureCode.Timeout or FailureCode.TooLarge or FailureCode.SqlError
+                )
             {
+                bytes ??= local.BytesOf(name);
                 databases.Add(new(name, bytes.Value, local.HasForeignKeys(name), $"Its tables cannot be listed: {e.Failure.Detail}", []));
             }
             catch (RequestRejectedException) when (local.KeptDamageOf(name) is { } damage)
@@ -153,7 +159,7 @@ internal sealed class DatabaseCatalog(
 
             // With a row limit, all rows are buffered.
             var limits = new ReadLimits(share.Remaining) { RowsMax = long.MaxValue, Memory = memory };
-            return await reads.QueryAsync(database, statement, default, limits, cancellationToken) switch
+            return await reads.QueryAsync(database, statement, consistency, limits, cancellationToken) switch
             {
                 _ when !access.MayUse(database) => ([], DatabaseSet.NoSuchDatabase(database)),
                 QueryResult.Done { Rows: var all } => (all.Rows, null),

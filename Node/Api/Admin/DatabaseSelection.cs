@@ -20,6 +20,9 @@ internal sealed record DatabaseSelection(IReadOnlyList<string> Patterns, string 
 
     private const int PatternLengthMax = 2 * DatabaseName.LengthMax;
 
+    /// <summary>Whether the client accepts this node's own data, however old it is.</summary>
+    public bool IsLocal { get; init; }
+
     /// <summary>Parses the parameters of a request.</summary>
     /// <exception cref="RequestRejectedException">One is invalid.</exception>
     public static DatabaseSelection Of(HttpRequest request)
@@ -35,7 +38,10 @@ internal sealed record DatabaseSelection(IReadOnlyList<string> Patterns, string 
         var limit = hasDetails ? DetailedCount : int.MaxValue;
         return query.TryGetValue("limit", out var text) && !(int.TryParse(text, CultureInfo.InvariantCulture, out limit) && limit > 0)
             ? throw Bad($"\"limit\" must be a number of at least 1, not \"{text}\".")
-            : new(patterns, query["after"].ToString().ToLowerInvariant(), limit, hasDetails);
+            : new(patterns, query["after"].ToString().ToLowerInvariant(), limit, hasDetails)
+            {
+                IsLocal = !ConsistencyParameter.Read(request).IsStrong,
+            };
     }
 
     /// <summary>Whether a name matches <see cref="Patterns"/>.</summary>

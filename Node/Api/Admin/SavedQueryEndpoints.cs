@@ -19,13 +19,14 @@ internal static class SavedQueryEndpoints
 
     public static void Map(IEndpointRouteBuilder routes)
     {
-        routes.MapGet("/saved-queries", List).Needs(TokenRole.Read);
+        routes.MapGet("/saved-queries", ListAsync).Needs(TokenRole.Read);
         routes.MapPut("/saved-queries", SaveAsync).Needs(TokenRole.Write);
         routes.MapDelete("/saved-queries", DeleteAsync).Needs(TokenRole.Write);
     }
 
-    private static IResult List(HttpContext context, LocalDatabases local)
+    private static async Task<IResult> ListAsync(HttpContext context, LocalDatabases local)
     {
+        await ConsistencyParameter.WaitForClusterAsync(context);
         var access = ClientAccess.Of(context);
         var queries = local.SavedQueries.Where(q => access.MayUse(q.Database)).Select(q => new SavedQueryFields(q.Name, q.Sql, q.Database));
         return Results.Json(new SavedQueriesAnswer([.. queries]), ApiJsonContext.Default.SavedQueriesAnswer);

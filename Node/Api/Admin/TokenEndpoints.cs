@@ -43,6 +43,11 @@ internal static partial class TokenEndpoints
             throw Bad($"\"limit\" must be from 1 to {PageMax}");
         }
 
+        if (!ClusterPoll.IsLocal(context))
+        {
+            await ConsistencyParameter.WaitForClusterAsync(context);
+        }
+
         List<StoredToken> page = [.. (directory.Current ?? TokenSet.Empty).From($"{query["from"]}").Take(limit + 1)];
         var (others, missing) = ClusterPoll.IsLocal(context)
             ? ([], [])

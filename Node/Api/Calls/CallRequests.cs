@@ -37,7 +37,7 @@ internal static class CallRequests
             Consistency =
                 call.Has(CallOptions.Strong) ? (call.Has(CallOptions.Leased) ? "leased" : "strong")
                 : call.Has(CallOptions.Offline) ? "tentative"
-                : null,
+                : "local",
             MinIndex = call.MinIndex,
             TimeoutMs = call.TimeoutMs > 0 ? call.TimeoutMs : null,
             ForeignKeys = !call.Has(CallOptions.WithoutForeignKeys),

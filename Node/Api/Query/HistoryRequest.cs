@@ -12,7 +12,19 @@ internal static class HistoryRequest
     private const int LimitDefault = 100;
     private const int LimitMax = 10_000;
 
-    private static readonly string[] _known = ["database", "table", "node", "operation", "contains", "since", "limit", "objects", "pretty"];
+    private static readonly string[] _known =
+    [
+        "database",
+        "table",
+        "node",
+        "operation",
+        "contains",
+        "since",
+        "limit",
+        "consistency",
+        "objects",
+        "pretty",
+    ];
 
     /// <exception cref="RequestRejectedException">A filter is unknown or invalid.</exception>
     public static QueryRequest Read(IQueryCollection query)

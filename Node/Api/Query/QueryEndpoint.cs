@@ -82,7 +82,13 @@ internal sealed class QueryEndpoint(
     {
         using var slot = gates.Requests.Enter(context);
         using var memory = budget.Open(ClientAccess.Of(context).Share);
-        await ServeAsync(context, HistoryRequest.Read(context.Request.Query), memory, Stopwatch.GetTimestamp());
+        var consistency = ConsistencyParameter.Read(context.Request);
+        var request = HistoryRequest.Read(context.Request.Query) with
+        {
+            IsStrong = consistency.IsStrong,
+            MayUseLease = consistency.MayUseLease,
+        };
+        await ServeAsync(context, request, memory, Stopwatch.GetTimestamp());
     }
 
     private async Task ServeAsync(HttpContext context, QueryRequest request, MemoryReservation memory, long started)

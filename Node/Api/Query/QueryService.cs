@@ -92,7 +92,10 @@ internal sealed class QueryService(
             Caller = access.Caller,
             Memory = memory,
         };
-        var consistency = new ReadConsistency(request.IsStrong, new(request.MinIndex), request.StalenessMax)
+
+        // A write is only compiled here. It must not wait for a majority twice, or make its node take a lease.
+        var isStrong = request.IsStrong && !WriteSyntax.IsWrite(statement.Sql);
+        var consistency = new ReadConsistency(isStrong, new(request.MinIndex), request.StalenessMax)
         {
             MayUseLease = request.MayUseLease,
             IsTentative = request.IsTentative,

@@ -93,6 +93,12 @@ internal sealed class RequestFields(CommandKind kind)
             throw StrictJson.Bad("\"offline\": true cannot be combined with \"wait\": false. Nothing was done; omit one of them.");
         }
 
+        var consistency = Consistency
+            ?? (
+                IsOffline ? "tentative"
+                : StalenessMaxMs is null ? "leased"
+                : "local"
+            );
         var body = Body();
         if (body.Operation is CopyDatabaseOperation && !Waits)
         {
@@ -106,9 +112,9 @@ internal sealed class RequestFields(CommandKind kind)
             Counters = Counters,
             IsDetached = !Waits,
             IsOffline = IsOffline,
-            IsStrong = Consistency is "strong" or "leased",
-            MayUseLease = Consistency == "leased",
-            IsTentative = Consistency == "tentative",
+            IsStrong = consistency is "strong" or "leased",
+            MayUseLease = consistency == "leased",
+            IsTentative = consistency == "tentative",
             MinIndex = MinIndex,
             StalenessMax = StalenessMaxMs is { } staleness ? TimeSpan.FromMilliseconds(staleness) : null,
             Timeout = TimeoutMs is { } ms ? TimeSpan.FromMilliseconds(ms) : null,

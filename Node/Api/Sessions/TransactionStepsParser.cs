@@ -4,6 +4,7 @@ using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
+using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Transactions;
 
 namespace DistDb.Node.Api.Sessions;
@@ -51,7 +52,7 @@ internal static class TransactionStepsParser
     /// <summary>Parses the request that begins a transaction. It may be empty.</summary>
     /// <exception cref="RequestRejectedException">The request is invalid.</exception>
     public static TransactionSteps ParseBegin(ReadOnlySpan<byte> body) =>
-        StrictJson.ReadBody(body.IsEmpty ? "{}"u8 : body, json => Read(json, new()));
+        StrictJson.ReadBody(body.IsEmpty ? "{}"u8 : body, json => Read(json, With(new(), ReadConsistency.Leased)));
 
     private static TransactionSteps Read(ReadOnlySpan<byte> body, TransactionOptions? begin)
     {
@@ -150,18 +151,19 @@ internal static class TransactionStepsParser
             "duration_ms" => begin with { Duration = ReadTime(ref reader, name) },
             "keep_alive" => begin with { KeepsAlive = StrictJson.ReadFlag(ref reader, name) },
             "lock_at_first_write" => begin with { LocksAtFirstWrite = StrictJson.ReadFlag(ref reader, name) },
-            "consistency" => StrictJson.ReadOptionalText(ref reader, name) switch
-            {
-                null or "local" => begin,
-                "leased" => begin with { IsStrong = true, MayUseLease = true },
-                "strong" => begin with { IsStrong = true },
-                var other => throw StrictJson.Bad($"Unknown consistency \"{other}\"; use local, leased or strong. Nothing was done."),
-            },
+            "consistency" => With(begin, ConsistencyParameter.Parse(StrictJson.ReadOptionalText(ref reader, name))),
             "min_index" => begin with { MinIndex = new(StrictJson.ReadCount(ref reader, name, "a log index") ?? 0) },
             _ => throw StrictJson.Bad(
                 $"Unknown field \"{name}\". Known fields: database, mode, foreign_keys, last_insert_id, schema, min_index, consistency, "
                     + "lock_at_first_write, keep_alive, duration_ms, statements, counters, timeout_ms."
             ),
+        };
+
+    private static TransactionOptions With(TransactionOptions begin, ReadConsistency consistency) =>
+        begin with
+        {
+            IsStrong = consistency.IsStrong,
+            MayUseLease = consistency.MayUseLease,
         };
 
     private static TimeSpan? ReadTime(ref Utf8JsonReader reader, string name) =>

@@ -651,7 +651,7 @@ internal static class ClusterDiagnosis
                 + $"--keep {unmarked.Id} --database {alarm.Database}";
         return Diagnosis.Of(
             ProblemKind.Alarm,
-            $"The replicas of \"{alarm.Database}\" differ, so it refuses writes and strong reads. {alarm.Reason}",
+            $"The replicas of \"{alarm.Database}\" differ, so it serves only local reads. {alarm.Reason}",
             "Start the voters that are down, which may clear the alarm. Otherwise stop the write that is not deterministic, and compare "
                 + $"the rows with distdb show-all. Then restore or drop the database, or choose which node's file to keep. {choice}"
         );

@@ -32,11 +32,11 @@ internal sealed record ClusterSummary(
         var bad = nodes.Where(node => node.Item2 != Up).ToArray();
         var text =
             hasMajority ? $"Node {status.Leader} is the leader, node {status.Master} is the master. "
-            : present >= Quorum.Size(voters.Length) ? "There is currently no leader; writes and strong reads are waiting. "
+            : present >= Quorum.Size(voters.Length) ? "There is currently no leader; requests are waiting. "
             : string.Create(
                 CultureInfo.InvariantCulture,
                 $"Only {present} of {voters.Length} voters can be reached from node {status.Node}. This is not a "
-                    + $"majority, so writes and strong reads are waiting. "
+                    + $"majority, so writes fail, and so can reads that are not local. "
             );
         text +=
             bad.Length == 0

@@ -160,7 +160,7 @@ internal sealed record NodeStatus
             };
 }
 
-/// <summary>A database whose replicas differ without a majority, so that it refuses writes and strong reads.</summary>
+/// <summary>A database whose replicas differ without a majority, so that it serves only local reads.</summary>
 /// <param name="Index">The log entry that has raised the alarm.</param>
 /// <param name="Reason">The difference, with the statements and the name of their token.</param>
 internal sealed record AlarmStatus(string Database, long Index, string Reason);

@@ -23,6 +23,7 @@ import { DropZone } from './shell/DropZone'
 import { HeaderTools } from './shell/HeaderTools'
 import { HealthSummary } from './shell/HealthSummary'
 import { ConnectionNotice } from './shell/ConnectionNotice'
+import { FreshnessNotice } from './shell/FreshnessNotice'
 import { NewTokenNotice } from './shell/NewTokenNotice'
 import { Logo } from './shell/Logo'
 import { useConnectionState } from './state/cluster'
@@ -124,6 +125,7 @@ export function App() {
       </AppShell.Navbar>
       <AppShell.Main id="main" tabIndex={-1} className="main">
         <ConnectionNotice />
+        <FreshnessNotice />
         <NewTokenNotice />
         <BackupNotice />
         <DropZone />

@@ -5,6 +5,9 @@ namespace DistDb.Node.Replication.Consensus;
 /// <summary>Events of the <see cref="RaftLoop"/>. They are raised within its passes, so methods must not block.</summary>
 internal interface IRaftEvents
 {
+    /// <summary>Whether every node that can lead follows <see cref="MembershipRules.NeedsAnnouncement"/>.</summary>
+    bool AreChangesAnnounced { get; }
+
     /// <summary>Leadership changed. Raised before all events that result from it.</summary>
     void LeadershipChanged(Leadership leadership);
 

@@ -38,6 +38,12 @@ internal sealed class RaftLoop : IDisposable
     /// <summary>A follower that is silent for this long, many heartbeats, does not count for <see cref="LacksMajority"/>.</summary>
     private static readonly TimeSpan _absentAfter = TimeSpan.FromSeconds(2);
 
+    /// <summary>
+    /// How long leased reads wait for a leader while most voters cannot be reached. That is longer than a failover with the default
+    /// timeouts, and than the time in which a restarted node reconnects.
+    /// </summary>
+    private static readonly TimeSpan _isolationMax = TimeSpan.FromSeconds(2);
+
     // If the next entry arrives sooner after a sync, it was probably waiting in the socket.
     private static readonly TimeSpan _idleDiskMin = TimeSpan.FromMicroseconds(100);
 
@@ -88,6 +94,9 @@ internal sealed class RaftLoop : IDisposable
     // The timestamp of the last tick, and the number of ticks after it at which the next pass is due.
     private long _tickedAt;
     private int _dueTicks = 1;
+
+    // The timestamp of the last pass with a known leader, or of the start.
+    private long _hadLeaderAt;
 
     /// <param name="transport">Sends messages to the peers.</param>
     /// <param name="preference">Which voters should lead.</param>
@@ -279,13 +288,15 @@ internal sealed class RaftLoop : IDisposable
     /// <summary>
     /// Returns an index: once this node has applied it, a local read is linearizable. Waits for a leader and a majority until cancelled.
     /// </summary>
-    public Task<LogIndex> ReadIndexAsync(CancellationToken cancellationToken) => WaitForReadAsync(leased: null, cancellationToken);
+    public Task<LogIndex> ReadIndexAsync(CancellationToken cancellationToken) => WaitForReadAsync(mayUseLease: false, cancellationToken);
 
     /// <summary>
-    /// Like <see cref="ReadIndexAsync"/>, but skips the quorum round while this node holds a lease. Leases rely on clocks.
+    /// Like <see cref="ReadIndexAsync"/>, but skips the quorum round while this node holds a lease, which relies on clocks, or while
+    /// it <see cref="RaftNode.KnowsAllCommits"/>.
     /// </summary>
+    /// <exception cref="OperationCanceledException">Cancelled, or this node has had no leader for longer than a failover takes.</exception>
     public Task<LogIndex> LeasedIndexAsync(CancellationToken cancellationToken) =>
-        FindLeasedIndex() is { } index ? Task.FromResult(index) : WaitForReadAsync(Lease.FindIndex(), cancellationToken);
+        FindLeasedIndex() is { } index ? Task.FromResult(index) : WaitForReadAsync(mayUseLease: true, cancellationToken);
 
     /// <summary>The result of <see cref="LeasedIndexAsync"/> if that need not wait; otherwise null. Thread safe.</summary>
     public LogIndex? FindLeasedIndex()
@@ -294,11 +305,11 @@ internal sealed class RaftLoop : IDisposable
         return Lease.FindIndex() <= CommitIndex ? CommitIndex : null;
     }
 
-    private async Task<LogIndex> WaitForReadAsync(LogIndex? leased, CancellationToken cancellationToken)
+    private async Task<LogIndex> WaitForReadAsync(bool mayUseLease, CancellationToken cancellationToken)
     {
         var waiter = _options.Runtime.NewCompletion<LogIndex>();
         using var registration = cancellationToken.Register(() => waiter.TrySetCanceled(cancellationToken));
-        Post(new ReadInput(waiter, leased));
+        Post(new ReadInput(waiter, mayUseLease ? Lease.FindIndex() : null, mayUseLease));
         return await waiter.Task;
     }
 
@@ -306,7 +317,7 @@ internal sealed class RaftLoop : IDisposable
     /// <exception cref="RaftStorageException">The disk failed.</exception>
     public void Run()
     {
-        _tickedAt = _time.GetTimestamp();
+        _tickedAt = _hadLeaderAt = _time.GetTimestamp();
         _executor.Run();
     }
 
@@ -369,12 +380,37 @@ internal sealed class RaftLoop : IDisposable
         ProcessAllReady();
         PublishLeadership();
         PublishView(isTick: elapsed > 0);
+        EndReadsWithoutLeader();
         Trim();
         StoreCommitIndex();
 
         // Ticks without any effect do not wake an idle node.
         _dueTicks = _reads.Renews ? 1 : Math.Min(_core.TicksUntilDue, _options.Raft.HeartbeatTicks);
         return _tickedAt + (_dueTicks * tickLength);
+    }
+
+    /// <summary>
+    /// Answers or refuses the leased reads if no leader can confirm them. During an outage, they fail at once, so that an application does
+    /// not spend its time limit on each read. While an election is possible, they wait for it, so that a failover stays invisible.
+    /// </summary>
+    private void EndReadsWithoutLeader()
+    {
+        if (_core.Leader is not null)
+        {
+            _hadLeaderAt = _time.GetTimestamp();
+        }
+        else if (_core.KnowsAllCommits && _events.AreChangesAnnounced)
+        {
+            _reads.EndLeased(CommitIndex);
+        }
+        else if (_time.GetElapsedTime(_hadLeaderAt) >= (ReachesMajority() ? _options.RequestTimeout : _isolationMax))
+        {
+            _reads.EndLeased(index: null);
+        }
+
+        bool ReachesMajority() =>
+            _core.Membership.Voters.Count(voter => voter == _core.Id || _transport.StateOf(voter).IsReachable)
+            >= Quorum.Size(_core.Membership.Voters.Count());
     }
 
     private void Tick(int count)
@@ -545,11 +581,11 @@ internal sealed class RaftLoop : IDisposable
                 break;
             case AllowVotingInput or ClusterIdInput:
                 break;
-            case ReadInput(var waiter, var leased) when leased <= CommitIndex:
+            case ReadInput(var waiter, var leased, _) when leased <= CommitIndex:
                 waiter.TrySetResult(CommitIndex);
                 break;
-            case ReadInput(var waiter, var leased):
-                _reads.Add(waiter, leased);
+            case ReadInput(var waiter, var leased, var mayUseLease):
+                _reads.Add(waiter, leased, mayUseLease);
                 break;
             case TransferInput { Done: var done }:
                 FollowerState[] successors =
@@ -622,8 +658,7 @@ internal sealed class RaftLoop : IDisposable
             Interlocked.Exchange(ref _fastSyncEndedAt, _time.GetElapsedTime(started, ended) < _fastSyncMax ? ended : 0);
         }
 
-        // A leader knows all commits once it has committed an entry of its term.
-        Lease.Confirming(_core.Role == Role.Leader && CommitIndex >= _core.TermStart ? LogIndex.Zero : _core.LastIndex);
+        Lease.Confirming(_core.LastReceived);
 
         // Votes and acknowledgements are sent only after the sync. A node that sent them first and then lost power would come back without
         // them: it could vote for a second leader in the same term, or lack an entry that was committed because of its acknowledgement.
@@ -761,7 +796,7 @@ internal sealed class RaftLoop : IDisposable
 
     private sealed record RaiseFormatInput : Input;
 
-    private sealed record ReadInput(TaskCompletionSource<LogIndex> Waiter, LogIndex? Leased) : Input;
+    private sealed record ReadInput(TaskCompletionSource<LogIndex> Waiter, LogIndex? Leased, bool MayUseLease) : Input;
 
     private sealed record TransferInput(TaskCompletionSource Done) : Input;
 

@@ -17,7 +17,7 @@ internal sealed class ReadIndexBatcher(RaftNode core, ReadLease lease, int round
     private static readonly TimeSpan _renewalInterval = 0.4 * LeaseHolders.LeaseTime;
 
     // The waiting reads in order of arrival, each with the first round that began after its arrival.
-    private readonly List<(TaskCompletionSource<LogIndex> Waiter, long Round, LogIndex? Leased)> _reads = [];
+    private readonly List<(TaskCompletionSource<LogIndex> Waiter, long Round, LogIndex? Leased, bool MayUseLease)> _reads = [];
     private long _round = firstContext;
     private int _roundTicks;
     private bool _isAsked;
@@ -39,12 +39,24 @@ internal sealed class ReadIndexBatcher(RaftNode core, ReadLease lease, int round
     /// The lease's index when the read arrived, or null. With an index, the read waits only until that entry is committed. A lease renewal
     /// ends the wait too, because after a leader change the log may never reach that entry.
     /// </param>
-    public void Add(TaskCompletionSource<LogIndex> waiter, LogIndex? leased) => _reads.Add((waiter, _round + 1, leased));
+    /// <param name="mayUseLease">Whether the read has the level <c>leased</c>, and so need not ask a majority.</param>
+    public void Add(TaskCompletionSource<LogIndex> waiter, LogIndex? leased, bool mayUseLease) =>
+        _reads.Add((waiter, _round + 1, leased, mayUseLease));
+
+    /// <summary>Ends the wait of the reads with the level <c>leased</c>.</summary>
+    /// <param name="index">Their index; null to cancel them.</param>
+    public void EndLeased(LogIndex? index)
+    {
+        foreach (var read in _reads.Where(read => read.MayUseLease))
+        {
+            _ = index is { } known ? read.Waiter.TrySetResult(known) : read.Waiter.TrySetCanceled();
+        }
+    }
 
     /// <summary>Answers the reads that wait for committed entries.</summary>
     public void Committed(LogIndex index)
     {
-        foreach (var (waiter, _, leased) in _reads)
+        foreach (var (waiter, _, leased, _) in _reads)
         {
             _ = leased <= index && waiter.TrySetResult(leased.Value);
         }

@@ -24,6 +24,12 @@ internal sealed partial class MembershipManager(
     private const long ProposeAgainMs = 1000;
     private const long NewLeaderMs = 1000;
 
+    /// <summary>
+    /// An announced change that has not followed within this time is withdrawn, because neither voter can serve reads alone meanwhile. A
+    /// waiting request is repeated much sooner.
+    /// </summary>
+    private const long AnnouncementMs = 5000;
+
     private readonly Lock _lock = new();
     private (LogIndex From, long AtMs)? _proposed;
     private Term _ledTerm;
@@ -56,6 +62,10 @@ internal sealed partial class MembershipManager(
         {
             LogRemovingDead(dead, removeDeadAfter);
             Propose(view, view.Membership.Without(dead));
+        }
+        else if (view.Membership.AnnouncesChange && time.GetTickMs() - (_proposed?.AtMs ?? _leadsSinceMs) >= AnnouncementMs)
+        {
+            Propose(view, view.Membership.WithAnnouncement(false));
         }
     }
 

@@ -19,7 +19,11 @@ internal static class MembershipPolicy
 
     /// <summary>The next change that is necessary without a request, or null.</summary>
     public static Membership? NextStep(Membership current, MembershipFacts facts) =>
-        WantedStep(current, facts) is { } next && CanCommit(next, facts) ? next : null;
+        WantedStep(current, facts) is { } wanted && StepTowards(current, wanted) is var next && CanCommit(next, facts) ? next : null;
+
+    /// <summary>The configuration to propose for a change: the wanted one, or first its announcement.</summary>
+    public static Membership StepTowards(Membership current, Membership wanted) =>
+        MembershipRules.NeedsAnnouncement(current, wanted) ? current.WithAnnouncement(true) : wanted;
 
     private static Membership? WantedStep(Membership current, MembershipFacts facts)
     {
@@ -124,8 +128,13 @@ internal static class MembershipPolicy
                 );
             case RemoveChange remove when member.IsVoter:
                 var without = current.Without(remove.Node);
-                return CanCommit(without, facts)
-                    ? (without, null)
+                var step = StepTowards(current, without);
+                return CanCommit(step, facts) ? (step, null)
+                    : step.AnnouncesChange
+                        ? Refuse(
+                            $"Node {remove.Node} is one of two voters, and cannot be reached, so the cluster has no quorum. Nothing was "
+                                + "changed; start that node first, or use distdb recover if it will not return."
+                        )
                     : Refuse(
                         $"Without node {remove.Node} the cluster would lose its quorum: no majority of the "
                             + $"remaining voters ({without}) can be reached. "

@@ -202,12 +202,12 @@ internal sealed class ReadBarrier(
                     ? new(
                         FailureCode.Timeout,
                         $"This node has applied the log up to {position.AppliedOf(lane)} and did not reach {wanted} in time; it may be "
-                            + "applying a long write. Try again, or use another node."
+                            + "applying a long write. Try again, use another node, or accept older data with the consistency \"local\"."
                     )
                 : new(
                     FailureCode.NoQuorum,
-                    $"A strong read needs a majority of nodes: {availability.DescribeQuorum()} Use consistency "
-                        + "\"local\" to read what this node has."
+                    $"An up-to-date read needs a majority of the nodes: {availability.DescribeQuorum()} To read this node's own data, "
+                        + "which may be old, use the consistency \"local\"."
                 );
         }
     }

@@ -492,6 +492,7 @@ internal sealed class BatchExecutor(
             ChangesBytesMax = context.ChangesBytesMax!.Value,
             RememberedBytesMax = context.RememberedBytesMax,
             Protocol = context.Protocol,
+            IsQuick = context.Protocol >= ProtocolVersion.QuickEntries && _time.GetElapsedTime(batch.BegunAt) < Deferral.EntryTimeMax,
         };
         if (batch.Scope.Lane == DatabaseName.Cluster)
         {

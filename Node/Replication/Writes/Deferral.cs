@@ -19,6 +19,12 @@ internal sealed class Deferral(LogTraffic traffic, TimeProvider time)
     /// </summary>
     public static readonly TimeSpan DemandTime = TimeSpan.FromSeconds(1);
 
+    /// <summary>
+    /// An entry that took the leader this long is not deferred, because a commit adds little to its cost. This limits the work that a lane
+    /// defers, and that its next read waits for, to about a quarter of a second.
+    /// </summary>
+    public static readonly TimeSpan EntryTimeMax = TimeSpan.FromMilliseconds(2);
+
     /// <summary>For entries of this size, the cost of a commit no longer matters.</summary>
     private const int BytesMax = 64 << 10;
 
@@ -28,16 +34,12 @@ internal sealed class Deferral(LogTraffic traffic, TimeProvider time)
     /// </summary>
     private const int DistanceBytesMax = 8192 * LogTraffic.EntryBytesMin;
 
-    /// <summary>How long reads wait for deferred entries. The wait is limited because local reads must not wait for a long write.</summary>
-    private static readonly TimeSpan _catchUpMax = TimeSpan.FromMilliseconds(250);
-
     /// <summary>Entries that are still not applied this long after the deferral has ended count as replication lag.</summary>
     private static readonly TimeSpan _applyMax = TimeSpan.FromSeconds(1);
 
     private readonly Deadline _end = time.DeadlineAfter(Delay);
     private readonly long _endBytes = traffic.Bytes + DistanceBytesMax;
     private long _bytes;
-    private Deadline? _catchUp;
     private Deadline? _lateAt;
 
     /// <summary>The last deferred entry.</summary>
@@ -49,11 +51,6 @@ internal sealed class Deferral(LogTraffic traffic, TimeProvider time)
     /// <summary>Whether the entries should be in the file by now, so that they count as lag.</summary>
     public bool IsLate => _lateAt is { HasPassed: true };
 
-    /// <summary>
-    /// The deadline until which reads wait for the entries. It starts with the first read, so a long write delays only the first few reads.
-    /// </summary>
-    public Deadline CatchUp => _catchUp ??= time.DeadlineAfter(_catchUpMax);
-
     /// <summary>Adds an entry. Returns whether the deferral may continue.</summary>
     public bool TryAdd(Entry entry)
     {
@@ -62,7 +59,8 @@ internal sealed class Deferral(LogTraffic traffic, TimeProvider time)
     }
 
     /// <summary>Ends the deferral. Further calls do nothing.</summary>
-    public void End() => _lateAt ??= time.DeadlineAfter(_applyMax);
+    /// <returns>When the entries begin to count as lag.</returns>
+    public Deadline End() => _lateAt ??= time.DeadlineAfter(_applyMax);
 }
 
 /// <summary>How many entries the lanes receive. Part of the <see cref="WriteScheduler"/>; not thread safe.</summary>

@@ -343,7 +343,7 @@ internal sealed partial class EntryApplier(
     [LoggerMessage(
         EventId = 486,
         Level = LogLevel.Error,
-        Message = "Alarm: the replicas of \"{Database}\" differ, so it refuses writes and strong reads; run distdb doctor. {Reason}"
+        Message = "Alarm: the replicas of \"{Database}\" differ, so it serves only local reads; run distdb doctor. {Reason}"
     )]
     private partial void LogAlarm(string database, string reason);
 

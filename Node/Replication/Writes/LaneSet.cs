@@ -121,7 +121,7 @@ internal sealed class LaneSet
             // All entries of a lane share the lane's scope object, because there may be millions of them.
             lane.Backlog.Enqueue(new(entry.Index, entry.Term, lane.Scope == scope ? lane.Scope : scope!));
             lane.Last = entry.Index;
-            if (!(_traffic.IsBusy && mayDefer(scope!.Lane) && TryDefer(lane, entry)))
+            if (!(_traffic.IsBusy && mayDefer(scope!.Lane) && entry.IsQuick() && TryDefer(lane, entry)))
             {
                 Touch(lane);
             }

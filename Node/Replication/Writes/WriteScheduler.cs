@@ -356,7 +356,10 @@ internal sealed class WriteScheduler
     /// Notes a read, and returns the entry that the read must wait for, so that a <see cref="Deferral"/> does not change what it sees.
     /// </summary>
     /// <param name="name">The database that is read; null for all.</param>
-    /// <returns>The entry, and until when to wait for it; null if there is none.</returns>
+    /// <returns>
+    /// The entry, and until when to wait for it; null if there is none. A read misses only entries that count as lag, so the node's
+    /// staleness is true for every read.
+    /// </returns>
     public (LogIndex Index, Deadline Deadline)? FindDeferred(string? name)
     {
         lock (_lock)
@@ -364,7 +367,7 @@ internal sealed class WriteScheduler
             var lane = name is null ? null : _lanes.Find(name);
             lane?.NeededAt = _time.GetTimestamp();
             var deferral = name is null ? _lanes.All.Select(one => one.Deferral).MaxBy(one => one?.Last) : lane?.Deferral;
-            return deferral is { CatchUp.HasPassed: false } ? (deferral.Last, deferral.CatchUp) : null;
+            return deferral is { IsLate: false } ? (deferral.Last, deferral.End()) : null;
         }
     }
 

@@ -66,6 +66,7 @@ internal sealed class ListWorkload(RandomCluster cluster) : Workload(cluster)
         var latest = _latest;
         var consistency = Random.Pick<ReadConsistency>(
             Cluster.DrawLinearizable(),
+            Cluster.DrawLinearizable(),
             new(MinIndex: latest?.Index ?? Cluster.SetUpAt),
             new(MinIndex: latest?.Index ?? Cluster.SetUpAt, StalenessMax: TimeSpan.FromMilliseconds(200))
         );
@@ -87,6 +88,7 @@ internal sealed class ListWorkload(RandomCluster cluster) : Workload(cluster)
         var mode = Random.Pick(Enum.GetValues<TransactionMode>());
         var plan = ListSql.Draw(Random, _keys, appendProbability: mode == TransactionMode.ReadOnly ? 0 : 0.5, Cluster.NextNumber);
         var process = await Cluster.DrawProcessAsync();
+        var invoked = Now;
         List<ListStep> steps = [];
         var start = Cluster.Promises.Begin(process, _database);
         var result = await process.RequestAsync(node => RunAsync(node, mode, plan, steps));
@@ -99,15 +101,26 @@ internal sealed class ListWorkload(RandomCluster cluster) : Workload(cluster)
         );
         Cluster.Count($"transaction: {mode}, {OutcomeOf(result)}");
 
-        // Without a write, no majority confirms that the snapshot was current. A killed process may have read files that no longer count.
-        return result is null
-            ? (Outcome.Unknown, new([.. steps.OfType<ListStep.Append>()]))
-            : (OutcomeOf(result), new(steps) { IsStrict = steps.Any(step => step is ListStep.Append) || IsLikeSqlite(mode, plan) });
+        if (result is null)
+        {
+            // A killed process may have read files that no longer count.
+            return (Outcome.Unknown, new([.. steps.OfType<ListStep.Append>()]));
+        }
+
+        if (OutcomeOf(result) != Outcome.Done)
+        {
+            // A client may act on what it has read, even if its transaction then fails or is rolled back.
+            _history.Add(new("unfinished transaction", new([.. CommittedReadsOf(steps)]), Outcome.Done, invoked, Now));
+        }
+
+        return (OutcomeOf(result), new(steps));
     }
 
-    /// <summary>Whether a transaction begins as in DistDb.Sqlite: with a strong snapshot, and the lock from its first write.</summary>
-    private static bool IsLikeSqlite(TransactionMode mode, ListStep[] plan) =>
-        mode is TransactionMode.Deferred or TransactionMode.ReadOnly && plan.Length % 2 == 0;
+    /// <summary>The reads of a transaction, without the elements that it has appended itself.</summary>
+    private static IEnumerable<ListStep.Read> CommittedReadsOf(List<ListStep> steps) =>
+        steps
+            .OfType<ListStep.Read>()
+            .Select(read => read with { Elements = [.. read.Elements.Except(steps.OfType<ListStep.Append>().Select(own => own.Element))] });
 
     /// <summary>Runs a transaction, and adds its appends and the results of its reads to <paramref name="steps"/>.</summary>
     private async Task<WriteResult> RunAsync(ClusterNode node, TransactionMode mode, ListStep[] plan, List<ListStep> steps)
@@ -120,8 +133,8 @@ internal sealed class ListWorkload(RandomCluster cluster) : Workload(cluster)
             Client = ClientAddress.Application,
             MinIndex = Cluster.SetUpAt,
             MayUseLease = Cluster.Settings.UsesLeases,
-            IsStrong = IsLikeSqlite(mode, plan),
-            LocksAtFirstWrite = IsLikeSqlite(mode, plan) && mode == TransactionMode.Deferred,
+            IsStrong = true,
+            LocksAtFirstWrite = mode == TransactionMode.Deferred && plan.Length % 2 == 0,
         };
         using var transaction = node.Transactions.Open(options, out var refusal);
         if ((refusal ?? await transaction!.BeginAsync(limit, isStatementNext: Random.Next(2) == 0, default)) is { } failure)

@@ -152,6 +152,7 @@ public sealed class MembershipTests
         node.ProposeMembership(Voters(3).With(Voter(A, 0))).Should().BeFalse();
 
         node.Settle(Voters(3).With(Learner(A, 999)));
+        node.Settle(node.Raft.Membership.WithAnnouncement(true));
 
         node.ProposeMembership(Voters(3).With(Voter(A, 999))).Should().BeTrue();
     }
@@ -419,13 +420,30 @@ public sealed class MembershipTests
     public void Earlier_entries_are_committed_by_the_majority_of_the_latest_configuration()
     {
         var node = SettledLeader(2);
+        node.Settle(Voters(2).WithAnnouncement(true));
         node.Propose();
         node.ProposeMembership(Voters(2).Without(A)).Should().BeTrue();
-        node.Raft.CommitIndex.Should().Be(new LogIndex(2));
+        node.Raft.CommitIndex.Should().Be(new LogIndex(3));
 
         node.Drain();
 
-        node.Raft.CommitIndex.Should().Be(new LogIndex(4), "one of one has it");
+        node.Raft.CommitIndex.Should().Be(new LogIndex(5), "one of one has it");
+    }
+
+    [Fact]
+    public void Two_voters_change_only_after_both_have_the_announcement()
+    {
+        var node = SettledLeader(2);
+        node.Raft.KnowsAllCommits.Should().BeTrue();
+        node.ProposeMembership(Voters(2).Without(A)).Should().BeFalse();
+
+        node.ProposeMembership(Voters(2).WithAnnouncement(true)).Should().BeTrue();
+        node.Drain();
+        node.ProposeMembership(Voters(2).Without(A)).Should().BeFalse();
+        node.AllAccept();
+
+        node.Raft.KnowsAllCommits.Should().BeFalse();
+        node.ProposeMembership(Voters(2).Without(A)).Should().BeTrue();
     }
 
     // Thesis §4.1 with §6.4: pending reads need the current majority.
@@ -433,6 +451,7 @@ public sealed class MembershipTests
     public void Pending_reads_are_confirmed_by_the_majority_of_the_latest_configuration()
     {
         var node = SettledLeader(2);
+        node.Settle(Voters(2).WithAnnouncement(true));
         node.Raft.RequestRead(7);
         node.Drain();
         node.Reads.Should().BeEmpty();
@@ -440,7 +459,7 @@ public sealed class MembershipTests
         node.ProposeMembership(Voters(2).Without(A)).Should().BeTrue();
         node.Drain();
 
-        node.Reads.Should().Equal(new ReadState(7, new(2)));
+        node.Reads.Should().Equal(new ReadState(7, new(3)));
     }
 
     // According to thesis §4.2.2, a removed node may still have to become leader. To avoid this, it receives the entry only when the

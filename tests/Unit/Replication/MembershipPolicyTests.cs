@@ -51,8 +51,10 @@ public sealed class MembershipPolicyTests
         Next(demoted, Facts(met: [Identity(1), Identity(2, logId: 7)], commit: 5000, matched: (2, 4000)))
             .Should()
             .BeNull("it lacks a thousand entries");
-        var promoted = Next(demoted, Facts(met: [Identity(1), Identity(2, logId: 7)], commit: 5000, matched: (2, 4950)));
-        promoted!.Find(new(2)).Should().Be(Voter(2) with { LogId = 7 });
+        var caughtUp = Facts(met: [Identity(1), Identity(2, logId: 7)], commit: 5000, matched: (2, 4950));
+        var announced = Next(demoted, caughtUp)!;
+        announced.Should().Be(demoted.WithAnnouncement(true));
+        Next(announced, caughtUp).Should().Be(_three.With(Voter(2) with { LogId = 7 }));
     }
 
     [Fact]

@@ -460,6 +460,30 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
     }
 
     [Fact]
+    public void An_entry_that_was_slow_on_the_leader_is_not_deferred()
+    {
+        Defer("a");
+
+        _scheduler.Committed(Append(new("a"), isQuick: false).Index);
+
+        Drain(_first);
+        _position.Applied.Should().Be(_log.LastIndex);
+    }
+
+    [Fact]
+    public void A_read_waits_for_deferred_entries_until_they_count_as_lag()
+    {
+        Defer("a");
+        var (index, until) = _scheduler.FindDeferred("a")!.Value;
+
+        Pass(TimeSpan.FromMilliseconds(990));
+        (index, until.HasPassed, _scheduler.Reached).Should().Be((_log.LastIndex, false, _log.LastIndex));
+
+        Pass(TimeSpan.FromMilliseconds(10));
+        (until.HasPassed, _scheduler.Reached).Should().Be((true, _log.LastIndex.Previous));
+    }
+
+    [Fact]
     public void Deferred_entries_count_as_lag_if_they_are_not_applied_a_second_after_their_wait()
     {
         Defer("a");
@@ -718,9 +742,10 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
             isDetached: isDetached
         );
 
-    private Entry Append(EntryScope? scope, Term? term = null, LogIndex? index = null)
+    private Entry Append(EntryScope? scope, Term? term = null, LogIndex? index = null, bool isQuick = true)
     {
-        var entry = new Entry(index ?? _log.LastIndex.Next, term ?? _term, EntryKind.Command, default);
+        var batch = new WriteBatch(TimeMs: 0, Seed: 0, Writes: []) { Scope = scope ?? EntryScope.Cluster, IsQuick = isQuick };
+        var entry = new Entry(index ?? _log.LastIndex.Next, term ?? _term, EntryKind.Command, LogCommandCodec.Encode(batch));
         _scopes[(entry.Index, entry.Term)] = scope;
         _log.Write(null, [entry]);
         return entry;

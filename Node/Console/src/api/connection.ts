@@ -49,6 +49,8 @@ export interface ConnectionState {
   readonly moved: { readonly from: number; readonly to: number } | null
   /** Why the page could not switch to the node that the user selected, if that node is up. */
   readonly blocked: BlockedError | null
+  /** Whether the page shows data that a node has returned without a majority: `old` during the outage, and `outdated` after it. */
+  readonly freshness: 'current' | 'old' | 'outdated'
 }
 
 export interface RequestOptions {
@@ -74,7 +76,16 @@ export interface RequestOptions {
  * and repeats the requests that are safe to repeat: reads, and writes with an `id`.
  */
 export class Connection {
-  #state: ConnectionState = { phase: 'connecting', base: null, node: null, cluster: null, heardAt: 0, moved: null, blocked: null }
+  #state: ConnectionState = {
+    phase: 'connecting',
+    base: null,
+    node: null,
+    cluster: null,
+    heardAt: 0,
+    moved: null,
+    blocked: null,
+    freshness: 'current',
+  }
   #token: string | null
   #listeners = new Set<() => void>()
   /** Aborts the current event stream. */
@@ -159,12 +170,30 @@ export class Connection {
   }
 
   /**
-   * Sends a request and returns the parsed response.
+   * Sends a request and returns the parsed response. Without a majority, a read returns the node's own data, and sets `freshness`.
    * @throws ApiError The node rejected the request.
    * @throws UnreachableError No node responded, or the given one did not.
    * @throws BlockedError The node given in `options.base` is up, but this browser cannot connect to it.
    */
   async request<T>(path: string, options: RequestOptions = {}): Promise<T> {
+    try {
+      return await this.#failOver<T>(path, options)
+    } catch (error) {
+      const local = error instanceof ApiError && error.code === 'no_quorum' ? asLocalRead(path, options) : null
+      if (local === null) {
+        throw error
+      }
+
+      // If the statement turns out to be a write, the missing majority is the real cause of its failure.
+      const answer = await this.#failOver<T>(...local).catch((refusal: unknown) => {
+        throw refusal instanceof ApiError && refusal.code === 'bad_request' ? error : refusal
+      })
+      this.#set({ freshness: 'old' })
+      return answer
+    }
+  }
+
+  async #failOver<T>(path: string, options: RequestOptions): Promise<T> {
     if (options.base !== undefined || !mayBeSentAgain(options)) {
       return this.#send<T>(options.base ?? this.#state.base ?? this.home, path, options)
     }
@@ -245,6 +274,7 @@ export class Connection {
       node: cluster.node,
       cluster,
       heardAt: performance.now(),
+      ...(this.#state.freshness === 'old' && cluster.leader !== null && { freshness: 'outdated' }),
       ...(hasReturned && { moved: null }),
       ...(hasMoved && { moved: { from: node, to: cluster.node } }),
     })
@@ -353,6 +383,23 @@ function mayBeSentAgain({ method = 'GET', body }: RequestOptions): boolean {
 
   const command = body as { id?: unknown; command?: unknown } | undefined
   return command?.id !== undefined || command?.command === 'search'
+}
+
+/** The lists that have the parameter `consistency`. */
+const lists = ['/databases', '/saved-queries', '/tokens', '/cluster/settings']
+
+/** The same request with the consistency `local`, if it may be a read with the default consistency; otherwise null. */
+function asLocalRead(path: string, options: RequestOptions): [string, RequestOptions] | null {
+  if (options.body === undefined) {
+    const isList = (options.method ?? 'GET') === 'GET' && lists.includes(path.split('?')[0]!)
+    return isList ? [`${path}${path.includes('?') ? '&' : '?'}consistency=local`, options] : null
+  }
+
+  const { command, consistency = 'leased' } = options.body as { command?: unknown; consistency?: unknown }
+  const read = command === 'run' ? 'query' : command
+  return consistency === 'leased' && (read === 'query' || read === 'search')
+    ? [path, { ...options, body: { ...options.body, command: read, consistency: 'local' } }]
+    : null
 }
 
 /** True if another node may be able to process the request. */

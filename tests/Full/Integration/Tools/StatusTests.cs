@@ -21,14 +21,14 @@ public sealed class StatusTests
     [Theory]
     [InlineData(true, true, 0, true, "Node 0 is the leader, node 0 is the master. All 3 nodes are up.")]
     [InlineData(true, false, 0, false, "Node 0 is the leader, node 0 is the master. Node 2 is DOWN.")]
-    [InlineData(true, true, null, false, "There is currently no leader; writes and strong reads are waiting. All 3 nodes are up.")]
+    [InlineData(true, true, null, false, "There is currently no leader; requests are waiting. All 3 nodes are up.")]
     [InlineData(
         false,
         false,
         0,
         false,
-        "Only 1 of 3 voters can be reached from node 0. This is not a majority, so writes and strong reads are "
-            + "waiting. Node 1 is DOWN. Node 2 is DOWN."
+        "Only 1 of 3 voters can be reached from node 0. This is not a majority, so writes fail, and so can reads that are not local. "
+            + "Node 1 is DOWN. Node 2 is DOWN."
     )]
     public void Status_summarizes_the_cluster_in_a_sentence(bool isOneUp, bool isTwoUp, int? leader, bool isGood, string text)
     {

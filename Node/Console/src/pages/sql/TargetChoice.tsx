@@ -43,11 +43,12 @@ export function TargetChoice({ tab, databases, onChange }: TargetChoiceProps) {
         w={150}
         value={tab.consistency}
         data={[
+          { value: 'leased', label: 'Current reads' },
           { value: 'local', label: 'Local reads' },
           { value: 'strong', label: 'Strong reads' },
           { value: 'tentative', label: 'Offline mode' },
         ]}
-        onChange={value => onChange({ consistency: value === 'strong' || value === 'tentative' ? value : 'local' })}
+        onChange={value => onChange({ consistency: value === 'local' || value === 'strong' || value === 'tentative' ? value : 'leased' })}
       />
     </>
   )

@@ -7,7 +7,7 @@ import type { Parameters } from './parameters'
 import { isSchemaChange, type ScriptPart, type StatementText } from '../../components/statements'
 
 /** With `tentative`, writes may wait in the node's outbox, and reads see them. */
-export type Consistency = 'local' | 'strong' | 'tentative'
+export type Consistency = 'leased' | 'local' | 'strong' | 'tentative'
 
 /** The destination of statements. */
 export interface Target {

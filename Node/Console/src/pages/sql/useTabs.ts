@@ -111,8 +111,9 @@ function ownTabs(): Workspace {
 }
 
 function load(): Workspace {
-  const tabs =
-    parseStored(sessionStorage.getItem(tabsKey), isTabs) ?? (readStored(tabsKey, isTabs) ?? []).map(tab => ({ ...tab, id: newId() }))
+  // A new browser tab begins with current reads, because the user may not remember an earlier choice of local ones.
+  const adopt = (tab: SqlTab): SqlTab => ({ ...tab, id: newId(), consistency: tab.consistency === 'local' ? 'leased' : tab.consistency })
+  const tabs = parseStored(sessionStorage.getItem(tabsKey), isTabs) ?? (readStored(tabsKey, isTabs) ?? []).map(adopt)
   return { tabs: tabs.length > 0 ? tabs : [newTab()], currentId: sessionStorage.getItem(currentKey) ?? tabs.at(-1)?.id ?? null }
 }
 
@@ -156,5 +157,5 @@ export function titleOf({ name, text }: SqlTab): string {
 }
 
 function newTab(): SqlTab {
-  return { id: newId(), name: '', text: '', database: 'main', node: null, consistency: 'local' }
+  return { id: newId(), name: '', text: '', database: 'main', node: null, consistency: 'leased' }
 }

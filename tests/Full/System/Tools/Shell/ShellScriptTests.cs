@@ -190,6 +190,37 @@ public sealed class ShellScriptTests(SharedNode shared) : IClassFixture<SharedNo
         }
     }
 
+    [Fact]
+    public async Task A_dump_of_many_tables_is_one_snapshot()
+    {
+        await CreateAsync();
+        var tables = Enumerable.Range(0, 1100).Select(i => $"CREATE TABLE t{i} (n); INSERT INTO t{i} VALUES (0);\n");
+        await RunAsync(string.Concat(tables), "sqlite3 all.db BEGIN '.read script.sql' COMMIT && distdb import $DB all.db --replace");
+        using var stop = new CancellationTokenSource();
+        var writing = Task.Run(async () =>
+        {
+            for (var n = 1; !stop.IsCancellationRequested; n++)
+            {
+                var answer = await Node.PostAsync(
+                    $$"""
+                    {"command":"exec","database":"{{_database}}","transaction":[
+                      {"query":"UPDATE t0 SET n = {{n}}"},{"query":"UPDATE t1099 SET n = {{n}}"},{"query":"PRAGMA user_version = {{n}}"}]}
+                    """
+                );
+                answer.IsOk.Should().BeTrue(answer.Text);
+            }
+        });
+
+        var found = await RunAsync(
+            "distdb shell --database $DB -c .dump > out.sql && sqlite3 -bail :memory: '.read out.sql' "
+                + "'SELECT t0.n = t1099.n, t0.n = user_version, typeof(t0.n), t0.n > 0 FROM t0, t1099, pragma_user_version'"
+        );
+        await stop.CancelAsync();
+        await writing;
+
+        found.Should().Be("1|1|integer|1\n");
+    }
+
     private async Task CreateAsync() =>
         (await Node.PostAsync($$"""{"command":"create_db","database":"{{_database}}"}""")).IsOk.Should().BeTrue();
 
