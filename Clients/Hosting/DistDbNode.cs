@@ -170,7 +170,6 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable, IDisposable
 
         var cluster = Data.Cluster.Of(ParsedConnectionString.Of(settings.ConnectionString), new Sender(this));
         cluster.Transport = new LocalTransport(this, cluster.Current, cluster.Network);
-        cluster.FindLocalId = () => Running?.Topology.ClusterId;
         cluster.StartLocalNode = async cancellation =>
         {
             await OpenAsync(cancellation).ConfigureAwait(false);

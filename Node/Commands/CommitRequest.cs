@@ -16,6 +16,14 @@ internal sealed record CommitRequest(
     int Protocol
 )
 {
+    /// <summary>The error for a commit with <see cref="HasSeenUncommitted"/>.</summary>
+    public static Failure GroupRefusal { get; } =
+        new(
+            FailureCode.TransactionLost,
+            "The transaction's node uses group commit, which the leader does not support. The transaction was rolled back; run it again, "
+                + "and upgrade that node or restart it with --group-commit 0ms."
+        );
+
     /// <summary>The approximate size of the statements.</summary>
     public long Bytes { get; } = Steps.Sum(step => WriteSize.Of([step.Statement]));
 
@@ -25,9 +33,6 @@ internal sealed record CommitRequest(
     /// <summary>The write lock with which it ran, or null. With one, it can be committed only at exactly its place.</summary>
     public Guid? Lock { get; init; }
 
-    /// <summary>Whether its node keeps the lock, because a member of its group is still open.</summary>
-    public bool KeepsLock { get; init; }
-
-    /// <summary>For a member of a group, the transaction that it must directly follow in the same entry; otherwise null.</summary>
-    public Guid? Predecessor { get; init; }
+    /// <summary>Whether a node of release 0.7 has run it on top of uncommitted rows, as a member of a commit group.</summary>
+    public bool HasSeenUncommitted { get; init; }
 }

@@ -12,7 +12,6 @@ internal sealed class DatabaseList
 {
     private readonly ConcurrentDictionary<string, long> _positions = [];
     private readonly ConcurrentDictionary<string, long> _synced = [];
-    private readonly ConcurrentDictionary<string, (long Position, Guid? Id)> _lastTransactions = [];
 
     // The entries that have last restored and repaired each database since the list was read.
     private readonly ConcurrentDictionary<string, long> _restored = [];
@@ -69,13 +68,6 @@ internal sealed class DatabaseList
     /// <summary>Like <see cref="SetPosition"/>, but never moves back, because a copy being installed may still be catching up.</summary>
     public void Advance(string name, long index) => SetPosition(name, Math.Max(index, PositionOf(name)));
 
-    /// <summary>The interactive transaction that has made a file's last write; null if that was another write, or is unknown.</summary>
-    public Guid? LastTransactionOf(string name) =>
-        _lastTransactions.TryGetValue(name, out var last) && last.Position == PositionOf(name) ? last.Id : null;
-
-    /// <summary>Records the value of <see cref="LastTransactionOf"/> for a file at its current position.</summary>
-    public void SetLastTransaction(string name, Guid? id) => _lastTransactions[name] = (PositionOf(name), id);
-
     /// <summary>Notes why a database has no file; null if it has one.</summary>
     public void SetMissing(string name, MissingFile? missing) =>
         ImmutableInterlocked.Update(ref _missing, all => missing is null ? all.Remove(name) : all.SetItem(name, missing));
@@ -95,7 +87,6 @@ internal sealed class DatabaseList
         Interlocked.Exchange(ref _resetAt, index);
         _positions.Clear();
         _synced.Clear();
-        _lastTransactions.Clear();
         _restored.Clear();
         _repaired.Clear();
         ImmutableInterlocked.Update(ref _missing, all => all.Clear());
@@ -124,7 +115,6 @@ internal sealed class DatabaseList
         _created = _created.Remove(name);
         _positions.TryRemove(name, out _);
         _synced.TryRemove(name, out _);
-        _lastTransactions.TryRemove(name, out _);
         _restored.TryRemove(name, out _);
         _repaired.TryRemove(name, out _);
         SetMissing(name, null);

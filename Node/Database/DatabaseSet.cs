@@ -199,9 +199,6 @@ internal sealed class DatabaseSet : IDisposable
     /// <summary>The last entry that changed one of the <see cref="Files"/>. Thread safe.</summary>
     public long PositionOf(string name) => _list.PositionOf(name);
 
-    /// <inheritdoc cref="DatabaseList.LastTransactionOf"/>
-    public Guid? LastTransactionOf(string name) => _list.LastTransactionOf(name);
-
     /// <summary>The last entry that the files show to be committed. It is also known after they were closed, or failed to open.</summary>
     public long FindLastIndex() => Files.Select(PositionOf).Append(OpenedIndex).Max();
 
@@ -795,7 +792,6 @@ internal sealed class DatabaseSet : IDisposable
         {
             entry.CommitFile();
             _list.Advance(entry.Name, entry.Context.Index);
-            _list.SetLastTransaction(entry.Name, entry.Writer.LastTransaction);
         }
         finally
         {

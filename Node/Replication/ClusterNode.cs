@@ -94,7 +94,6 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             statements,
             replica.Locks,
             replica.Runner,
-            replica.CommitGroups,
             replica.Clock,
             replica.Verifier.Suspect,
             runtime

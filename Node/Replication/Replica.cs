@@ -220,7 +220,6 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             var clock = Clock;
             _retention = new(options.Log, Log, Raft, Databases, Holdings, Requests, Archiver, time, logger);
             var stopped = new CancellationTokenSource();
-            CommitGroups = new(options.Transactions, Timeouts, Locks, instruments, runtime);
             Runner = new(
                 Id,
                 Databases,
@@ -237,6 +236,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             );
             var lockTable = new LockTable(
                 Databases,
+                Raft,
                 queue,
                 Scheduler,
                 Authority,
@@ -245,7 +245,9 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 instruments,
                 time,
                 node => node == Id || transport.StateOf(node).IsConnected,
-                Send
+                Send,
+                logger,
+                stopped.Token
             );
             Writes = new(Log, queue, Scheduler, lockTable, resumptions, Send, Authority, Disks, _retention);
             var admission = new WriteAdmission(Id, Databases, Raft, Applied, Authority, Damage, Disks, Archiver?.Room, Clock);
@@ -312,7 +314,6 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 },
                 Raft.LeasedIndexAsync,
                 Staleness.Measure,
-                CommitGroups.Flush,
                 options.RequestTimeout,
                 time
             )
@@ -440,8 +441,6 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
     public TransactionRunner Runner { get; }
 
     public EntryClock Clock { get; }
-
-    public CommitGroups CommitGroups { get; }
 
     public AppliedState Applied { get; }
 

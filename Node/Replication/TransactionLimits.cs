@@ -24,13 +24,6 @@ internal sealed record TransactionLimits
     /// </summary>
     public TimeSpan Lifetime { get; init; } = TimeSpan.FromMinutes(10);
 
-    /// <summary>
-    /// For this long after the leader has granted a write lock, the node passes it from one of its transactions to the next, so that they
-    /// commit together. A slow transaction delays the commits before it for at most twice as long. Zero turns that off. Default 50 ms,
-    /// enough for about sixteen saves of EF Core on a busy machine.
-    /// </summary>
-    public TimeSpan GroupCommit { get; init; } = TimeSpan.FromMilliseconds(50);
-
     /// <summary>How long a node that stops waits for its open transactions. Default 10 s.</summary>
     public TimeSpan DrainTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
@@ -101,15 +94,6 @@ internal sealed record TransactionLimits
                 SettingValues.Duration(TimeSpan.FromMilliseconds(100), TimeSpan.FromMinutes(1)),
                 options => options.LockSilence,
                 (options, value) => options with { LockSilence = value }
-            )
-            .Add(
-                "--group-commit",
-                SettingGroup.Replication,
-                "Group commit window: this node's transactions take turns with the write lock for this long, and "
-                    + "then commit together; 0ms to disable it.",
-                SettingValues.Duration(TimeSpan.Zero, TimeSpan.FromMilliseconds(200)),
-                options => options.GroupCommit,
-                (options, value) => options with { GroupCommit = value }
             )
             .Add(
                 "--drain-timeout",

@@ -53,7 +53,6 @@ internal sealed class NodeInstruments : IDisposable
     private readonly Counter<long> _snapshotReceivedBytes;
     private readonly Counter<long> _conflicts;
     private readonly Counter<long> _delegatedLocks;
-    private readonly Counter<long> _passedLocks;
     private readonly Counter<long> _resumptions;
     private readonly Counter<long> _leasedReads;
     private readonly Counter<long> _verifications;
@@ -140,11 +139,6 @@ internal sealed class NodeInstruments : IDisposable
             "distdb.transaction.delegated_locks",
             "{lock}",
             "Write locks that this leader has granted to the node of a transaction's client."
-        );
-        _passedLocks = Meter.CreateCounter<long>(
-            "distdb.transaction.passed_locks",
-            "{lock}",
-            "Write locks that this node has passed from one of its transactions to the next, so that they commit in a group."
         );
         _resumptions = Meter.CreateCounter<long>(
             "distdb.transaction.resumptions",
@@ -266,9 +260,6 @@ internal sealed class NodeInstruments : IDisposable
 
     /// <summary>Records that this leader has granted a write lock.</summary>
     public void LockGranted() => _delegatedLocks.Add(1);
-
-    /// <summary>Records that a transaction of this node has joined a group.</summary>
-    public void LockPassedOn() => _passedLocks.Add(1);
 
     /// <summary>Records that this leader has decided about a resumed lock. One whose commit is already in the log may fail here.</summary>
     public void TransactionResumed(bool hasSucceeded) => _resumptions.Add(1, Label("outcome", hasSucceeded ? "resumed" : "ended"));

@@ -51,9 +51,8 @@ internal sealed record LockTarget(string Database, Caller Caller, long? AsOf, Lo
 /// <summary>The write lock that a transaction has had on a node that has failed, and the only place where it can continue.</summary>
 /// <param name="Lock">The id of that lock.</param>
 /// <param name="Term">The term of the last leader that is known to have granted it.</param>
-/// <param name="Position">The entry after which the database must not have been written, unless there is a predecessor.</param>
-/// <param name="Predecessor">For a member of a group, the transaction that must have made the last write; otherwise null.</param>
-internal sealed record LockClaim(Guid Lock, Term Term, long Position, Guid? Predecessor);
+/// <param name="Position">The entry after which the database must not have been written.</param>
+internal sealed record LockClaim(Guid Lock, Term Term, long Position);
 
 /// <summary>The leader grants a write lock, asks whether it is still needed, or says that the node does not have it.</summary>
 /// <param name="Grant">Null if the lock was refused or taken away.</param>

@@ -49,14 +49,11 @@ internal sealed record ForwardedWrite(
     /// </summary>
     public long Predecessor { get; init; }
 
-    /// <summary>For a commit in a group, the later commits of that group, in order. They have no successors themselves.</summary>
-    public IReadOnlyList<ForwardedWrite> Successors { get; init; } = [];
-
     /// <summary>Whether its node still waits for earlier writes.</summary>
     public bool FollowsOthers => OldestPending < Command.Id.Sequence;
 
     /// <inheritdoc/>
-    public override bool IsBulky => WriteSize.Of(Command) + Successors.Sum(next => WriteSize.Of(next.Command)) > BulkyBytes;
+    public override bool IsBulky => WriteSize.Of(Command) > BulkyBytes;
 
     /// <inheritdoc/>
     public override object GetTransferKey() => (nameof(ForwardedWrite), Term, Command.Id);

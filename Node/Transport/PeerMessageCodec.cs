@@ -51,6 +51,7 @@ namespace DistDb.Node.Transport;
 /// 52 Commits                count count x (as 20, then journal)
 ///    journal                time-ms seed:8 bytes without-foreign-keys:bool hides-ids:bool hides-rowids:bool count count x step
 ///                           rows last-id position protocol master (-1 for none) lock:optional id keeps-lock:bool predecessor:optional id
+///                           (only a commit group of release 0.7 has several journals, keeps its lock, or has a predecessor)
 ///    step                   flags:byte (1 digest, 2 logged, 4 failed, 8 continues rowid) statement [digest:16 bytes] [failed statement]
 ///    optional id            bool [16 bytes]
 /// </code>
@@ -73,7 +74,7 @@ internal static class PeerMessageCodec
                 break;
             case ForwardedWrite { Command.Commit: not null } m:
                 writer.WriteByte((byte)MessageKind.Commits);
-                WriteCommits(writer, [m, .. m.Successors]);
+                WriteCommit(writer, m);
                 break;
             case ForwardedWrite m:
                 writer.WriteByte((byte)MessageKind.ForwardedWrite);
@@ -210,7 +211,11 @@ internal static class PeerMessageCodec
         var messages = new List<PeerMessage>();
         while (!reader.AtEnd)
         {
-            messages.Add(Read(ref reader, from, to));
+            var kind = (MessageKind)reader.ReadByte();
+            for (var count = kind == MessageKind.Commits ? reader.ReadCount() : 1; count > 0; count--)
+            {
+                messages.Add(Read(kind, ref reader, from, to));
+            }
         }
 
         return messages;
@@ -259,65 +264,53 @@ internal static class PeerMessageCodec
             Predecessor = reader.ReadSigned(),
         };
 
-    private static void WriteCommits(WireWriter writer, ForwardedWrite[] commits)
+    private static void WriteCommit(WireWriter writer, ForwardedWrite write)
     {
-        writer.WriteUnsigned((ulong)commits.Length);
-        foreach (var write in commits)
-        {
-            var commit = write.Command.Commit!;
-            WriteForwarded(writer, write);
-            writer.WriteSigned(commit.Context.TimeMs);
-            writer.WriteFixed64(commit.Context.Seed);
-            writer.WriteBool(commit.Rules.WithoutForeignKeys);
-            writer.WriteBool(commit.Rules.HidesIds);
-            writer.WriteBool(commit.Rules.HidesRowids);
-            WriteSteps(writer, commit.Steps);
-            writer.WriteSigned(commit.Effect.RowsAffected);
-            writer.WriteSigned(commit.Effect.LastInsertId);
-            writer.WriteSigned(commit.Position);
-            writer.WriteSigned(commit.Protocol);
-            writer.WriteSigned(commit.Master ?? -1);
-            WriteOptionalId(writer, commit.Lock);
-            writer.WriteBool(commit.KeepsLock);
-            WriteOptionalId(writer, commit.Predecessor);
-        }
+        var commit = write.Command.Commit!;
+        writer.WriteUnsigned(1);
+        WriteForwarded(writer, write);
+        writer.WriteSigned(commit.Context.TimeMs);
+        writer.WriteFixed64(commit.Context.Seed);
+        writer.WriteBool(commit.Rules.WithoutForeignKeys);
+        writer.WriteBool(commit.Rules.HidesIds);
+        writer.WriteBool(commit.Rules.HidesRowids);
+        WriteSteps(writer, commit.Steps);
+        writer.WriteSigned(commit.Effect.RowsAffected);
+        writer.WriteSigned(commit.Effect.LastInsertId);
+        writer.WriteSigned(commit.Position);
+        writer.WriteSigned(commit.Protocol);
+        writer.WriteSigned(commit.Master ?? -1);
+        WriteOptionalId(writer, commit.Lock);
+        writer.WriteBool(false);
+        WriteOptionalId(writer, null);
     }
 
-    private static ForwardedWrite ReadCommits(ref WireReader reader)
+    private static ForwardedWrite ReadCommit(ref WireReader reader)
     {
-        var commits = new ForwardedWrite[reader.ReadCount()];
-        for (var i = 0; i < commits.Length; i++)
+        var write = ReadForwarded(ref reader);
+        var id = write.Command.Interactive?.Transaction ?? throw new InvalidDataException("A journal must belong to a commit.");
+        var commit = new CommitRequest(
+            new(id, reader.ReadSigned(), reader.ReadFixed64()),
+            new()
+            {
+                WithoutForeignKeys = reader.ReadBool(),
+                HidesIds = reader.ReadBool(),
+                HidesRowids = reader.ReadBool(),
+            },
+            ReadSteps(ref reader),
+            new(reader.ReadSigned(), reader.ReadSigned()),
+            reader.ReadSigned(),
+            reader.ReadInt32()
+        )
         {
-            var write = ReadForwarded(ref reader);
-            var id = write.Command.Interactive?.Transaction ?? throw new InvalidDataException("A journal must belong to a commit.");
-            var commit = new CommitRequest(
-                new(id, reader.ReadSigned(), reader.ReadFixed64()),
-                new()
-                {
-                    WithoutForeignKeys = reader.ReadBool(),
-                    HidesIds = reader.ReadBool(),
-                    HidesRowids = reader.ReadBool(),
-                },
-                ReadSteps(ref reader),
-                new(reader.ReadSigned(), reader.ReadSigned()),
-                reader.ReadSigned(),
-                reader.ReadInt32()
-            )
-            {
-                Master = reader.ReadInt32() is >= 0 and var master ? master : null,
-                Lock = ReadOptionalId(ref reader),
-                KeepsLock = reader.ReadBool(),
-                Predecessor = ReadOptionalId(ref reader),
-            };
-            commits[i] = write with { Command = write.Command with { Commit = commit } };
-        }
+            Master = reader.ReadInt32() is >= 0 and var master ? master : null,
+            Lock = ReadOptionalId(ref reader),
+        };
 
-        return commits is [var first, .. var successors]
-            ? first with
-            {
-                Successors = successors,
-            }
-            : throw new InvalidDataException("A message has no commit.");
+        // A node of release 0.7 may ask to keep the lock. Ignoring that is safe, because the position of each commit is checked.
+        _ = reader.ReadBool();
+        commit = commit with { HasSeenUncommitted = ReadOptionalId(ref reader) is not null };
+        return write with { Command = write.Command with { Commit = commit } };
     }
 
     private static void WriteSteps(WireWriter writer, IReadOnlyList<JournalStep> steps)
@@ -398,13 +391,19 @@ internal static class PeerMessageCodec
         {
             writer.WriteSigned(claim.Term.Value);
             writer.WriteSigned(claim.Position);
-            WriteOptionalId(writer, claim.Predecessor);
+            WriteOptionalId(writer, null);
         }
     }
 
     /// <summary>Reverses <see cref="WriteClaim"/>.</summary>
-    internal static LockClaim? ReadClaim(ref WireReader reader) =>
-        ReadOptionalId(ref reader) is { } id ? new(id, new(reader.ReadSigned()), reader.ReadSigned(), ReadOptionalId(ref reader)) : null;
+    internal static LockClaim? ReadClaim(ref WireReader reader)
+    {
+        LockClaim? claim = ReadOptionalId(ref reader) is { } id ? new(id, new(reader.ReadSigned()), reader.ReadSigned()) : null;
+
+        // Release 0.7 may name an uncommitted predecessor. The claim holds only without its rows, and a result that had them differs then.
+        _ = claim is null ? null : ReadOptionalId(ref reader);
+        return claim;
+    }
 
     private static void WriteLockReply(WireWriter writer, LockReply reply)
     {
@@ -574,9 +573,8 @@ internal static class PeerMessageCodec
         }
     }
 
-    private static PeerMessage Read(ref WireReader reader, NodeId from, NodeId to)
+    private static PeerMessage Read(MessageKind kind, ref WireReader reader, NodeId from, NodeId to)
     {
-        var kind = (MessageKind)reader.ReadByte();
         switch (kind)
         {
             case <= MessageKind.InstallSnapshot or MessageKind.LeaseRequest or MessageKind.LeaseResponse:
@@ -585,7 +583,7 @@ internal static class PeerMessageCodec
             case MessageKind.ForwardedWrite:
                 return ReadForwarded(ref reader);
             case MessageKind.Commits:
-                return ReadCommits(ref reader);
+                return ReadCommit(ref reader);
             case MessageKind.WriteRefused:
                 return new WriteRefused(ReadId(ref reader), new(reader.ReadSigned()), ReadFailure(ref reader));
             case MessageKind.WriteDuplicate:

@@ -84,7 +84,7 @@ public sealed class InternalErrorTests
             Transactions = new() { Idle = TimeSpan.FromSeconds(1) },
         };
         await using var cluster = await ScenarioCluster.StartAsync(_ => options);
-        using var bad = await CommitGroupTests.BeginAsync(cluster[1], new() { Mode = TransactionMode.Immediate });
+        using var bad = await LockContentionTests.BeginAsync(cluster[1], new() { Mode = TransactionMode.Immediate });
         (await bad.RunAsync(ScenarioCluster.Sql($"INSERT INTO w(token) VALUES ({Matches})"), _limit, default)).Failure.Should().BeNull();
         Break(cluster, 0, typeof(RegexpFunction));
         Task<WriteResult> commit;

@@ -2,10 +2,9 @@ using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication.Transactions;
-using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Support;
-using static DistDb.Tests.Scenarios.CommitGroupTests;
 using static DistDb.Tests.Scenarios.LeadershipWindowTests;
+using static DistDb.Tests.Scenarios.LockContentionTests;
 
 namespace DistDb.Tests.Scenarios;
 
@@ -41,69 +40,30 @@ public sealed class TakeOverTests
         (await cluster.TokensAsync(2, isStrong: true)).Should().Equal("0", "waited");
     }
 
-    [ScenarioTheory]
-    [InlineData(0)]
-    [InlineData(1)]
-    public async Task The_members_of_a_group_resume_in_their_order_whichever_arrives_first(int origin)
+    [Scenario]
+    public async Task Writers_continue_as_soon_as_the_resumed_holder_has_committed()
     {
         await using var cluster = await StartAsync();
-        var members = await FormAsync(cluster, origin, count: 4);
-        var waiting = cluster.InsertAsync(2, "waited");
+        var kept = Keep(await BeginAsync(cluster[1], _immediate, Append));
+        await cluster.CrashAsync(1);
+        var resumed = await ResumeAsync(cluster, 2, kept);
+        var waiting = cluster.InsertAsync(0, "waited");
 
-        await cluster.CrashAsync(origin);
-        var commits = members.Index().Reverse().Select(member => CommitAsync(member.Index % 2 == 0 ? 2 : 1 - origin, member.Item)).ToList();
-        await cluster.ElectAsync(origin == 0 ? 2 : 0);
+        Done(await resumed.CommitAsync(_limit, default));
 
-        (await Task.WhenAll(commits)).Should().AllBeOfType<WriteResult.Done>();
-        Done(await waiting);
-        (await cluster.TokensAsync(2, isStrong: true)).Should().Equal("0", "1", "2", "3", "waited");
-
-        async Task<WriteResult> CommitAsync(int node, Kept member) =>
-            await (await ResumeAsync(cluster, node, member)).CommitAsync(_limit, default);
+        Done(await waiting.WaitAsync(TimeSpan.FromMilliseconds(150), cluster.Time));
     }
 
     [Scenario]
-    public async Task A_member_is_refused_if_its_predecessor_does_not_return_and_delays_the_others_briefly()
+    public async Task A_holder_is_not_resumed_after_another_write_even_with_equal_results()
     {
         await using var cluster = await StartAsync();
-        var members = await FormAsync(cluster, origin: 1, count: 2);
-        await cluster.CrashAsync(1);
-
-        var refused = TryResumeAsync(cluster, 2, members[1]);
-
-        Done(await cluster.InsertAsync(0, "waited").WaitAsync(TimeSpan.FromMilliseconds(500), cluster.Time));
-        (await refused).Failure.Should().Be(TransactionJournal.Overtaken);
-    }
-
-    [Scenario]
-    public async Task The_open_member_continues_after_a_group_that_was_committed()
-    {
-        await using var cluster = await StartAsync();
-        var members = await FormAsync(cluster, origin: 1, count: 3);
-        await Task.Delay(TimeSpan.FromMilliseconds(200), cluster.Time);
-        var waiting = cluster.InsertAsync(2, "waited");
-
-        await cluster.CrashAsync(1);
-
-        var committed = TryResumeAsync(cluster, 0, members[0]);
-        Done(await (await ResumeAsync(cluster, 2, members[2])).CommitAsync(_limit, default));
-        (await committed).Failure.Should().Be(TransactionJournal.Overtaken);
-        Done(await waiting);
-        (await cluster.TokensAsync(2, isStrong: true)).Should().Equal("0", "1", "2", "waited");
-    }
-
-    [ScenarioTheory]
-    [InlineData(0)]
-    [InlineData(1)]
-    public async Task A_holder_is_not_resumed_after_another_write_even_with_equal_results(int rank)
-    {
-        await using var cluster = await StartAsync();
-        var members = await FormAsync(cluster, origin: 1, count: rank + 1);
+        var kept = Keep(await BeginAsync(cluster[1], _immediate, Append));
         await Task.Delay(TimeSpan.FromMilliseconds(200), cluster.Time);
         await cluster.CrashAsync(1);
         await TenantCluster.DoAsync(cluster, 0, "main", "CREATE TABLE other(a)");
 
-        (await TryResumeAsync(cluster, 2, members[rank])).Failure.Should().Be(TransactionJournal.Overtaken);
+        (await TryResumeAsync(cluster, 2, kept)).Failure.Should().Be(TransactionJournal.Overtaken);
     }
 
     [Scenario]
@@ -195,26 +155,6 @@ public sealed class TakeOverTests
 
     private static Kept Keep(Transaction transaction) =>
         new(transaction.Options with { Resumes = transaction.CreateTicket() }, transaction.Digest!.Value);
-
-    /// <summary>Forms a group whose last member is still open.</summary>
-    private static async Task<List<Kept>> FormAsync(ScenarioCluster cluster, int origin, int count)
-    {
-        List<Kept> members = [];
-        foreach (
-            var (rank, beginning) in Enumerable
-                .Range(0, count)
-                .Select(_ => BeginAsync(cluster[origin], _immediate, Append))
-                .ToList()
-                .Index()
-        )
-        {
-            var member = await beginning;
-            members.Add(Keep(member));
-            _ = rank < count - 1 ? member.CommitAsync(_limit, default) : null;
-        }
-
-        return members;
-    }
 
     private static async Task<Transaction> ResumeAsync(ScenarioCluster cluster, int node, Kept kept)
     {

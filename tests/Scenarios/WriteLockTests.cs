@@ -160,10 +160,10 @@ public sealed class WriteLockTests
     public async Task Reader_with_the_lock_of_a_deposed_leader_cannot_commit()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
+        using var stale = await BeginAsync(cluster[0], _immediate);
         cluster.Network.CutOff(0);
         await cluster.ElectAsync(2);
         Done(await cluster.InsertAsync(2, "acknowledged"));
-        using var stale = await BeginAsync(cluster[0], _immediate);
         (await ReadAsync(stale, Count)).Should().Be(0);
 
         var commit = stale.CommitAsync(_limit, default);

@@ -64,7 +64,7 @@ internal sealed class Simulation
             new ConflictWorkload(cluster),
             new WriteLockWorkload(cluster),
             new RowidWorkload(cluster, databases[0]),
-            new GroupWorkload(cluster, databases[2]),
+            new BurstWorkload(cluster, databases[2]),
             new TakeOverWorkload(cluster, databases[1]),
         ];
         _workloads = [_probe = new(cluster), _chain = new(cluster), .. Random.Shuffled(all).Take(Random.Next(3, 11))];
@@ -701,10 +701,7 @@ internal sealed class Simulation
     }
 
     /// <summary>A disk changes a value, and a client or an operator uses that file before any comparison has looked at it.</summary>
-    private Task ChangeBalanceAsync() => ChangeBalanceAsync(isForGroup: false);
-
-    /// <param name="isForGroup">Whether the changed node should lead, and use its file for a group of transactions.</param>
-    private async Task ChangeBalanceAsync(bool isForGroup)
+    private async Task ChangeBalanceAsync()
     {
         if (_cluster.Voters.Count < 3)
         {
@@ -714,13 +711,13 @@ internal sealed class Simulation
 
         Announce("A round with a silently changed value begins.");
         var machine = Random.Pick(_cluster.Voters);
-        var account = new ChangedBalance(_cluster, machine, isForGroup);
+        var account = new ChangedBalance(_cluster, machine);
         await CreateAsync(account.Name, account.Schema);
         var sentCount = _cluster.Network.Sent.Count;
         await _damage.ChangeAsync(machine, account.Name, ChangedBalance.Change);
         await _nemesis.HealAsync([machine]);
         await _cluster.UntilAsync(() => _cluster.Members.All(member => member.Node is { Readiness.IsReady: true }), "all nodes are ready");
-        for (var count = isForGroup ? 5 : Random.Pick(0, 5); count > 0 && Leader != machine; count--)
+        for (var count = Random.Pick(0, 5); count > 0 && Leader != machine; count--)
         {
             _ = Leader?.Node!.Replica.Raft.TransferLeadershipAsync();
             await _cluster.Loop.DelayAsync(TimeSpan.FromSeconds(0.1));
@@ -874,19 +871,11 @@ internal sealed class Simulation
             await InterruptAsync(interrupted, interrupted.Name);
         }
 
-        var hasGroups =
-            _cluster.Settings.Replication is { Transactions: { CountMax: >= 10, GroupCommit.Ticks: > 0 }, Writes.PendingWritesMax: >= 10 };
-        for (var part = 0; hasGroups && part < InterruptedGroup.PartCount; part++)
+        if (_cluster.Settings.Replication is { Transactions.CountMax: >= 10, Writes.PendingWritesMax: >= 10 })
         {
-            Announce("Groups of transactions are interrupted.");
-            var groups = new InterruptedGroup(_cluster, part, () => Leader);
-            await InterruptAsync(groups, groups.Name);
-        }
-
-        if (hasGroups && Random.Next(2) == 0)
-        {
-            await ChangeBalanceAsync(isForGroup: true);
-            await RecoverAsync();
+            Announce("Bursts of transactions are interrupted.");
+            var bursts = new InterruptedBurst(_cluster, () => Leader);
+            await InterruptAsync(bursts, bursts.Name);
         }
 
         Task HandOverAsync() => Leader?.Node!.Replica.Raft.TransferLeadershipAsync() ?? Task.CompletedTask;

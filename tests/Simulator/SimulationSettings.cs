@@ -65,7 +65,6 @@ internal sealed record SimulationSettings
                     LockSilence = random.Next(4) == 0 ? new TransactionLimits().LockSilence : ShortLockSilence,
                     CountMax = random.Pick(2, 1000, 1000),
                     Lifetime = TimeSpan.FromSeconds(40),
-                    GroupCommit = random.Next(6) == 0 ? TimeSpan.Zero : new TransactionLimits().GroupCommit,
                 },
                 Offline = new() { BatchWritesMax = random.Pick(2, 512), ContinuesAfterConflict = random.Next(2) == 0 },
                 Writes = new()

@@ -48,10 +48,9 @@ mutate outdated-number-executed 0 Database/Writes/IdempotencyStore.cs 'number > 
 
 # Broken rules of the journal and the commit.
 transactions=Replication/Transactions
-writer=Database/Writes/DatabaseWriter.cs
 batches=Replication/Writes/BatchExecutor.cs
 mutate results-not-compared 0 Database/Writes/TransactionSteps.cs 'step.Digest is { } seen' '!BUG && @'
-mutate commit-ignores-its-batch 1 $batches ': batch.Succeeded.Count == 0 && ' ': (BUG || batch.Succeeded.Count == 0) && '
+mutate commit-ignores-its-batch 1 $batches '= batch.Succeeded.Count == 0 && ' '= (BUG || batch.Succeeded.Count == 0) && '
 mutate commit-ignores-position 0 $batches 'databases.PositionOf(name) <= commit.Position' '(BUG || @)'
 mutate effect-not-checked 2 $batches 'Expected = journal.Effect' 'Expected = BUG ? null : journal.Effect'
 mutate transaction-outlives-restore 5 $transactions/TransactionRunner.cs 'return !hasSeenContent' \
@@ -63,6 +62,8 @@ mutate lock-holder-behind 0 $transactions/Transaction.cs 'var (granted, timeMs) 
   '@ granted = BUG ? new(databases.PositionOf(options.Database)) : granted;'
 mutate lock-holder-ahead 0 $transactions/TransactionRunner.cs 'isOvertaken: journal.IsPinned && ' '@!BUG && '
 mutate overtaken-holder-commits 5 $batches 'isOvertaken: journal.IsPinned' '@ && !BUG'
+mutate deposed-leader-grants-lock 0 $transactions/LockTable.cs 'raft.LeasedIndexAsync(stopped)' \
+  'BUG ? Task.FromResult(LogIndex.Zero) : @'
 mutate lock-not-exclusive 0 Replication/Writes/WriteQueue.cs 'lane.LockHolder = granted;' 'if (!BUG) @'
 mutate silent-holder-keeps-lock 2 $transactions/LockTable.cs 'if (held.AskedAt is { } askedAt' 'if (!BUG && held.AskedAt is { } askedAt'
 mutate hanging-node-keeps-lock 4 Replication/Replica.cs '() => Disks.IsHanging' '@ && !BUG'
@@ -79,26 +80,8 @@ mutate old-leader-not-awaited 0 $transactions/ResumptionWait.cs ' && !leadership
 # Broken rules for a client that resumes its transaction on another node.
 mutate claim-waits-in-line 0 $transactions/LockTable.cs 'claim is not null' '@ && !BUG'
 mutate claim-at-any-position 0 $transactions/LockTable.cs 'databases.PositionOf(wanted.Database) <= position' 'BUG || @'
-mutate claim-ignores-predecessor 0 $transactions/LockTable.cs 'databases.LastTransactionOf(' 'BUG || @'
 mutate database-not-reserved 27 $transactions/LockTable.cs 'isReserved: true' 'isReserved: !BUG'
 mutate resumed-with-new-seed 0 $transactions/Transaction.cs 'options.Resumes?.Context ??' '(BUG ? null : options.Resumes?.Context) ??'
-
-# Broken rules of groups.
-mutate member-without-predecessor 0 $batches '? batch.Succeeded is' '? BUG || batch.Succeeded is'
-mutate rollback-does-not-wait 0 $transactions/Transaction.cs 'return _predecessorSettled is { } settled' '@ && !BUG'
-mutate reader-does-not-wait 0 $transactions/Transaction.cs 'return await AwaitPredecessorsAsync(settled, limit, cancellationToken);' \
-  'if (BUG) return new WriteResult.Done(default, []); @'
-mutate error-from-lost-row 0 $transactions/Transaction.cs 'is { Failure: null } inGroup)' \
-  'is var inGroup && (inGroup.Failure is null || BUG))' 'return Keep(inGroup);' 'return Keep(inGroup with { IsOver = false });'
-mutate group-outlives-suspension 3 $writer 'withPredecessors: isOnGroup' '@ && !BUG'
-mutate violation-in-group 0 $writer '_connection.HasForeignKeyViolation || ' '!BUG && @'
-mutate used-key-precedes 0 $writer '_writes.IsUsed(key)' '!BUG && @'
-mutate group-is-split 0 Replication/Writes/WriteQueue.cs 'next.IsSuccessor || ' '!BUG && @'
-mutate group-waits-for-idle 0 $transactions/CommitGroup.cs '(2 * owner.PassingTime)' '((BUG ? 50 : 1) * @)'
-mutate open-member-loses-lock 0 $transactions/CommitGroup.cs 'keepsLock = _open is not null' '@ && !BUG'
-mutate open-member-not-compared 4 Database/Writes/TransactionJournal.cs 'MustCompare |= _steps.Count > 0' \
-  '@ && !(BUG && Predecessor is not null)'
-mutate read-ignores-group 0 $transactions/CommitGroup.cs 'owner.OnPassedOn(this);' 'if (!BUG) @'
 
 # Broken rules where two features meet.
 mutate stale-rowid 0 Database/Writes/TransactionJournal.cs '_ownsRowid |= _rowid is not null' \

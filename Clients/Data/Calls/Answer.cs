@@ -15,9 +15,7 @@ internal sealed record Answer(IReadOnlyList<StatementResult> Results, long Index
     /// <summary>The connection's new counters; null if they are unchanged.</summary>
     public SessionCounters? Counters { get; init; }
 
-    /// <summary>
-    /// Whether it is the result of an offline write that is not committed, or of a transaction that has seen uncommitted rows of its group.
-    /// </summary>
+    /// <summary>Whether it is the result of an offline write that is not committed.</summary>
     public bool IsTentative { get; init; }
 
     /// <summary>Whether further rows of its only result follow.</summary>

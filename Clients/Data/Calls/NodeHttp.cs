@@ -34,9 +34,6 @@ internal sealed class NodeHttp(HttpClient http, string? token, IReadOnlyList<Uri
     private volatile string? _clusterId = clusterId;
     private volatile Uri? _responder;
 
-    /// <summary>The id of the cluster at the given addresses; null if no response has contained it yet.</summary>
-    public Guid? ClusterId => Guid.TryParse(_clusterId, out var id) ? id : null;
-
     /// <summary>The cluster that a response comes from; null if it names none.</summary>
     public static string? ClusterIdOf(HttpResponseMessage response) =>
         response.Headers.TryGetValues(ClusterHeader, out var values) ? values.First() : null;

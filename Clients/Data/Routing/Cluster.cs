@@ -41,7 +41,7 @@ internal sealed class Cluster
     public Cluster(Uri[] servers, NodeHttp http, Uri[]? trusted = null, bool choosesNodes = false)
     {
         _nearby = choosesNodes && servers.Length > 1 ? new(servers, IsReadyAsync, TimeProvider.System) : null;
-        Forwarding = trusted is [_, ..] ? new(this, servers, trusted, others => new(others, http.For(others)) { Members = Members }) : null;
+        Forwarding = trusted is [_, ..] ? new(this, servers, trusted, others => new(others, http.For(others))) : null;
         _servers = servers;
         Http = http;
         Transport = Network = new(Http, new(servers.Length > 1 ? ConnectionLimits.FailoverSilence : ConnectionLimits.SingleServerSilence));
@@ -69,20 +69,11 @@ internal sealed class Cluster
     /// <summary>Starts the node in this process without a time limit, and returns its version of SQLite; null without one.</summary>
     public Func<CancellationToken, Task<string>>? StartLocalNode { get; set; }
 
-    /// <summary>Returns the cluster's id from the node in this process, or null; null without such a node.</summary>
-    public Func<Guid?>? FindLocalId { get; set; }
-
-    /// <summary>The cluster's id; empty if it is not known yet.</summary>
-    public Guid Id => FindLocalId?.Invoke() ?? Http.ClusterId ?? Guid.Empty;
-
     /// <summary>The clock for time limits and pauses. The simulator replaces it, like <see cref="Random"/>.</summary>
     public TimeProvider Time { get; init; } = OwnTimers.Instance;
 
     /// <summary>Varies the pauses between attempts.</summary>
     public Random Random { get; init; } = Random.Shared;
-
-    /// <summary>The transactions that its strong reads must consider. For an application, these are all of its process.</summary>
-    public GroupMembers Members { get; init; } = new();
 
     /// <summary>The ids for writes.</summary>
     public WriteIds Ids { get; } = new(TimeProvider.System);
@@ -109,9 +100,6 @@ internal sealed class Cluster
             ),
             key =>
                 new(settings.Servers, new(HttpClients.Of(key.Ca), key.Token, settings.Servers), settings.TrustedServers, choosesNodes: true)
-                {
-                    Members = GroupMembers.OfProcess,
-                }
         );
 
     /// <summary>Creates the state for the connections of a data source with its own handler.</summary>
@@ -120,10 +108,7 @@ internal sealed class Cluster
             settings.Servers,
             new(new(handler, disposeHandler: false) { Timeout = Timeout.InfiniteTimeSpan }, settings.Token, settings.Servers),
             settings.TrustedServers
-        )
-        {
-            Members = GroupMembers.OfProcess,
-        };
+        );
 
     /// <summary>Contacts a node, unless that has been done, and sets the <see cref="ServerVersion"/>.</summary>
     /// <exception cref="DistDbException">No node responded, or the token is not valid.</exception>
@@ -504,16 +489,7 @@ internal sealed class Cluster
     private Task<Answer> AttemptAsync(Call call, ServerRequest request, bool streams, CancellationToken cancellation) =>
         SendAsync(
             request,
-            async (server, left, limit) =>
-            {
-                // The provider's own reads return no data, and a member may be waiting for one of them.
-                if (call.Statements != _nothing && Members.Concern(call))
-                {
-                    await Members.WaitAsync(this, call.Database, limit).ConfigureAwait(false);
-                }
-
-                return await TryAsync(server, call with { TimeoutMs = ToTimeoutMs(left) }, limit, streams).ConfigureAwait(false);
-            },
+            (server, left, limit) => TryAsync(server, call with { TimeoutMs = ToTimeoutMs(left) }, limit, streams),
             cancellation
         );
 

@@ -63,8 +63,7 @@ public sealed class DistDbTransaction : DbTransaction
     public override void Rollback() => Blocking.Run(() => RollbackAsync(CancellationToken.None));
 
     /// <summary>
-    /// Rolls back the transaction. This succeeds even if the cluster is unavailable, and so does disposing the transaction. Neither
-    /// confirms what it has read: with group commit, that may include rows whose commit then failed. To rely on its reads, commit it.
+    /// Rolls back the transaction. This succeeds even if the cluster is unavailable, and so does disposing the transaction.
     /// </summary>
     public override async Task RollbackAsync(CancellationToken cancellationToken = default)
     {

@@ -27,9 +27,6 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
     private TransactionChannel? _channel;
     private TimeSpan _statementsTime;
     private bool _mayHaveWritten;
-
-    // Whether it has got the write lock ahead of other transactions' commits (ADR 61).
-    private bool _isMember;
     private DistDbException? _loss;
 
     /// <summary>Whether a node has it.</summary>
@@ -93,16 +90,6 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
             return;
         }
 
-        if (channel.MissedCommits is { } unsettled)
-        {
-            await AbandonAsync(
-                    $"A read on another connection may have missed the commits before the transaction: {unsettled.Message}",
-                    unsettled
-                )
-                .ConfigureAwait(false);
-            throw _loss!;
-        }
-
         timeout += timeout == Timeout.InfiniteTimeSpan ? TimeSpan.Zero : CommitTimeFactor * _statementsTime;
         try
         {
@@ -111,7 +98,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
             // The rows of a concurrent transaction may have got other ids than at first.
             session.Record(counters ?? (IsImmediate ? null : session.Counters with { LastInsertRowid = null }));
             session.ConflictCount = 0;
-            End();
+            channel.End();
         }
         catch (DistDbException e) when (e.Code != ErrorCodes.Constraint)
         {
@@ -120,18 +107,13 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
             throw;
         }
 
-        Task<SessionCounters?> SendCommitAsync()
-        {
-            // It sends no more statements, so later reads cannot mislead it.
-            LeaveMembers();
-            return new TransactionCommit(route, channel, _mayHaveWritten, IsImmediate, timeout).RunAsync(session.Counters, cancellation);
-        }
+        Task<SessionCounters?> SendCommitAsync() =>
+            new TransactionCommit(route, channel, _mayHaveWritten, IsImmediate, timeout).RunAsync(session.Counters, cancellation);
     }
 
     /// <summary>
-    /// Rolls it back, unless it is lost. This never fails, even if the transaction has seen rows of its group that were then lost: callers
-    /// roll back while they handle another error, and libraries forget a transaction only if that succeeds. Only a commit confirms what
-    /// the transaction has read (ADR 61).
+    /// Rolls it back, unless it is lost. This never fails, because callers roll back while they handle another error, and libraries forget
+    /// a transaction only if that succeeds.
     /// </summary>
     public Task RollbackAsync(CancellationToken cancellation) => _loss is null ? SendRollbackAsync(cancellation) : Task.CompletedTask;
 
@@ -167,12 +149,6 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
                     : BeginAsync(statements, timeout, cancellation)
             ).ConfigureAwait(false);
             session.RecordAnswer(answer);
-            if (answer.IsTentative && !_isMember)
-            {
-                _isMember = true;
-                route.Cluster.Members.Add(_channel!);
-            }
-
             return answer.Results;
         }
         catch (DistDbException e)
@@ -266,7 +242,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
     private async Task<Answer> BeginAsync(IReadOnlyList<BoundStatement> statements, TimeSpan timeout, CancellationToken cancellation)
     {
         // The write lock comes with all earlier entries. A node in this process cannot fail alone, and no other is the master.
-        var isResumable = route.Cluster.FindLocalId is null && !_options.Schema;
+        var isResumable = route.Cluster.StartLocalNode is null && !_options.Schema;
         var minIndex = IsImmediate ? 0 : route.Cluster.Index;
         var call = new Call(CallKind.Begin, [.. statements.Select(statement => statement.ForCall())])
         {
@@ -329,7 +305,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
     private void Lose(DistDbException reason)
     {
         _loss = reason;
-        End();
+        _channel?.End();
     }
 
     /// <summary>Rolls back a transaction that its node may still have.</summary>
@@ -350,21 +326,6 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
         await SendRollbackAsync(CancellationToken.None).ConfigureAwait(false);
     }
 
-    private void End()
-    {
-        _channel?.End();
-        LeaveMembers();
-    }
-
-    private void LeaveMembers()
-    {
-        if (_isMember)
-        {
-            route.Cluster.Members.Remove(_channel!);
-            _isMember = false;
-        }
-    }
-
     private async Task SendRollbackAsync(CancellationToken cancellation)
     {
         try
@@ -373,7 +334,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
         }
         finally
         {
-            End();
+            _channel?.End();
         }
     }
 }

@@ -65,13 +65,8 @@ internal sealed class TransactionChannel
     /// <summary>Reaches its nodes with its token.</summary>
     public Cluster Cluster => _cluster;
 
-    public string Database => _begin.Database;
-
     /// <summary>Where the transaction runs now.</summary>
     public TransactionPlace Place => _place;
-
-    /// <summary>Why a read of this process may have missed the commits before it, so that it must not commit; or null.</summary>
-    public NodeFailure? MissedCommits { get; set; }
 
     /// <summary>
     /// Whether a failure means that the node is gone, or can no longer run the transaction. That is not so if the node has ended the

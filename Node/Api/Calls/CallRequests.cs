@@ -57,7 +57,6 @@ internal static class CallRequests
             call.TimeoutMs > 0 ? TimeSpan.FromMilliseconds(call.TimeoutMs) : null
         )
         {
-            WaitsForGroup = call is { Kind: CallKind.Continue, Statements: [] } && call.Has(CallOptions.Strong),
             Ticket = call.Kind == CallKind.Begin ? call.Transaction : null,
             Begin =
                 call.Kind == CallKind.Begin

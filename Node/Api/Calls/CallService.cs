@@ -298,7 +298,6 @@ internal sealed partial class CallService(
                 {
                     Counters = outcome.Counters,
                     Transaction = begun,
-                    IsTentative = outcome.IsTentative,
                     Point = outcome.Point,
                 },
                 running,

@@ -13,7 +13,7 @@ namespace DistDb.Node.Api.Hrana;
 /// 0   transaction: 1 byte
 /// 1   settings: 1 byte
 /// 2   whether rowid and changes have a value: 1 byte each
-/// 4   flags: 1 byte (1 kept has a value, 2 tentative, 4 stores a boundary)
+/// 4   flags: 1 byte (1 kept has a value, 4 stores a boundary)
 /// 5   index: 8 bytes
 /// 13  last inserted rowid: 8 bytes
 /// 21  changes: 8 bytes
@@ -41,9 +41,6 @@ internal sealed record Baton(SessionState Transaction, SessionSettings Settings,
 
     /// <summary>The creation of the database that the stream has used; null if it has found none yet.</summary>
     public long? AsOf { get; init; }
-
-    /// <summary>Whether the stream's last transaction has seen rows of its group that may not be committed (ADR 61).</summary>
-    public bool IsTentative { get; init; }
 
     /// <summary>Whether one of the stream's stored texts may begin or end a transaction.</summary>
     public bool StoresBoundary { get; init; }
@@ -73,7 +70,6 @@ internal sealed record Baton(SessionState Transaction, SessionSettings Settings,
         {
             AsOf = BinaryPrimitives.ReadInt64LittleEndian(bytes[29..]) is >= 0 and var asOf ? asOf : null,
             TotalChanges = bytes.Length == Bytes ? BinaryPrimitives.ReadInt64LittleEndian(bytes[TotalChangesOffset..]) : 0,
-            IsTentative = (bytes[4] & 2) != 0,
             StoresBoundary = (bytes[4] & 4) != 0,
         };
     }
@@ -87,7 +83,7 @@ internal sealed record Baton(SessionState Transaction, SessionSettings Settings,
         bytes[1] = (byte)Settings;
         bytes[2] = Convert.ToByte(Counters.LastInsertRowid is not null);
         bytes[3] = Convert.ToByte(Counters.Changes is not null);
-        bytes[4] = (byte)((Kept is null ? 0 : 1) | (IsTentative ? 2 : 0) | (StoresBoundary ? 4 : 0));
+        bytes[4] = (byte)((Kept is null ? 0 : 1) | (StoresBoundary ? 4 : 0));
         BinaryPrimitives.WriteInt64LittleEndian(bytes[5..], Index.Value);
         BinaryPrimitives.WriteInt64LittleEndian(bytes[13..], Counters.LastInsertRowid ?? 0);
         BinaryPrimitives.WriteInt64LittleEndian(bytes[21..], Counters.Changes ?? 0);

@@ -70,9 +70,6 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     // Whether the last transaction has begun in the current request.
     private bool _hasJustBegun;
 
-    // Whether the last transaction has seen uncommitted rows. Only that transaction can confirm them, so another node cannot.
-    private bool _isTentative = baton.IsTentative;
-
     // Whether a stored text may begin or end a transaction. An attempt without that text cannot tell where the transaction ends.
     private bool _storesBoundary = baton.StoresBoundary;
 
@@ -179,7 +176,6 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         {
             AsOf = AsOf,
             TotalChanges = _totalChanges,
-            IsTentative = _isTentative,
             StoresBoundary = _storesBoundary || (isKept && _session.HasBegunWithSavepoint),
         };
         if (isKept)
@@ -720,7 +716,10 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             case SessionStep.Commit:
                 return await CommitAsync(request);
             case SessionStep.RollBack:
-                return await RollBackAsync(request) is { } lost ? (null, lost) : Nothing;
+                NoteUnused(_mayDiffer ? _commitKey : null, failure: null, request);
+                DropTransaction();
+                _session.Ended();
+                return Nothing;
             case SessionStep.Send when _session.IsAutocommit:
                 var alone = await RunAloneAsync(statement, shape, request);
                 _session.Executed(shape);
@@ -768,7 +767,6 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     private async Task<StepOutcome> SendAsync(Statement statement, HranaRequest request)
     {
         var outcome = await _transaction!.RunAsync(statement, backend.Timeout, request.Memory, request.Cancellation);
-        _isTentative = _transaction.IsTentative;
         if (outcome is { IsOver: true, Failure.Code: FailureCode.Constraint })
         {
             // SQLite itself has rolled back the transaction (ON CONFLICT ROLLBACK), so the client is in autocommit mode.
@@ -813,14 +811,13 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             ? control is { Verb: TransactionVerb.Begin or TransactionVerb.Savepoint, Mode: not TransactionMode.Immediate }
             : statement is { IsOfSession: false, IsRead: true };
         var isStrong = readsHere && _transaction is null && request.Consistency.IsStrong;
-        return UnknownOutcome ?? await CatchUpAsync(request, isStrong, isForBegin: statement.Control is not null);
+        return UnknownOutcome ?? await CatchUpAsync(request, isStrong);
     }
 
     /// <summary>Waits until this node has all that the stream has seen on other nodes, such as its own writes.</summary>
     /// <param name="isStrong">Whether to wait also for the acknowledged writes of all other clients.</param>
-    /// <param name="isForBegin">See <see cref="ReadConsistency.IgnoresGroup"/>.</param>
     /// <returns>Null, or why that is not possible.</returns>
-    private async ValueTask<Failure?> CatchUpAsync(HranaRequest request, bool isStrong, bool isForBegin = false)
+    private async ValueTask<Failure?> CatchUpAsync(HranaRequest request, bool isStrong)
     {
         var isBehind = _seen > backend.AcknowledgedOf(Database.Value);
         if (!isBehind && !isStrong)
@@ -830,7 +827,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
         // Waiting for the index itself would never end in a cluster that was restored to an earlier one. That a stream sees its own
         // writes must not depend on clocks.
-        var consistency = new ReadConsistency { MayUseLease = request.Consistency.MayUseLease && !isBehind, IgnoresGroup = isForBegin };
+        var consistency = new ReadConsistency { MayUseLease = request.Consistency.MayUseLease && !isBehind };
         var failure = await backend.CatchUpAsync(Database.Value, consistency, request);
         if (failure is null)
         {
@@ -899,7 +896,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return (null, failure);
         }
 
-        (_transaction, _isTentative, _hasJustBegun) = (transaction, false, true);
+        (_transaction, _hasJustBegun) = (transaction, true);
         _session.Began(begin);
         return Nothing;
     }
@@ -947,19 +944,6 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         }
 
         return Nothing;
-    }
-
-    /// <summary>Ends the transaction.</summary>
-    /// <returns>Null, or an error if the client has seen rows that may be lost, and has got no error about its transaction yet.</returns>
-    private async Task<Failure?> RollBackAsync(HranaRequest request)
-    {
-        NoteUnused(_mayDiffer ? _commitKey : null, failure: null, request);
-        var (open, isUnconfirmed) = (_transaction, _isTentative && _session.State == SessionState.Lost);
-        DropTransaction();
-        _session.Ended();
-        return open is not null ? await open.RollBackAsync(backend.Timeout, request.Cancellation)
-            : isUnconfirmed ? TransactionJournal.PredecessorLost
-            : null;
     }
 
     /// <summary>Executes a statement outside of a transaction.</summary>

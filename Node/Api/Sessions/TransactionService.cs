@@ -20,9 +20,6 @@ internal sealed record TransactionOutcome(string State, Failure? Failure = null)
     /// <summary>The results of the statements, if all have succeeded.</summary>
     public IReadOnlyList<StatementResult> Results { get; init; } = [];
 
-    /// <inheritdoc cref="Transaction.IsTentative"/>
-    public bool IsTentative { get; init; }
-
     /// <summary>What the client needs to resume the transaction on another node; null if it has not asked for that, or cannot.</summary>
     public ResumePoint? Point { get; init; }
 
@@ -133,14 +130,6 @@ internal sealed class TransactionService(
         CancellationToken cancellation
     )
     {
-        if (steps.WaitsForGroup)
-        {
-            // This request does not take its turn, because a running statement could delay the read for a long time.
-            var limit = timeouts.Of(steps.Timeout, kept.Transaction.Options.Token);
-            var unsettled = await kept.Transaction.WaitForGroupAsync(limit, cancellation);
-            return new(StateOf(kept.Transaction), unsettled);
-        }
-
         await runtime.EnterAsync(kept.Gate, Timeout.InfiniteTimeSpan, cancellation);
         try
         {
@@ -156,8 +145,7 @@ internal sealed class TransactionService(
                 // A repeated commit must not get here: it has the rowid from before the first one, which may be that of another row.
                 RejectBeginAndEnd(steps);
                 (kept.Counters, transaction.Via) = (steps.Counters ?? kept.Counters, steps.Via);
-                failed = await ExecuteAsync(kept, steps, results, memory, cancellation)
-                    ?? await EndAsync(kept, steps, access, cancellation);
+                failed = await ExecuteAsync(kept, steps, results, memory, cancellation) ?? await EndAsync(kept, steps, access);
             }
 
             var point = transaction.CreateTicket() is { } ticket
@@ -168,7 +156,6 @@ internal sealed class TransactionService(
                 {
                     Results = results,
                     Point = point,
-                    IsTentative = transaction.IsTentative,
                     Index = ((transaction.Stage as Committed)?.Index ?? position.AcknowledgedOf(transaction.Options.Database)).Value,
                     Counters = steps.Counters is null ? null : kept.Counters,
                 }
@@ -275,19 +262,13 @@ internal sealed class TransactionService(
     }
 
     /// <summary>Commits or rolls back, if the steps end so.</summary>
-    /// <returns>Null unless the commit or rollback has failed.</returns>
-    private async Task<TransactionOutcome?> EndAsync(
-        KeptTransaction kept,
-        TransactionSteps steps,
-        ClientAccess access,
-        CancellationToken cancellation
-    )
+    /// <returns>Null unless the commit has failed.</returns>
+    private async Task<TransactionOutcome?> EndAsync(KeptTransaction kept, TransactionSteps steps, ClientAccess access)
     {
         var transaction = kept.Transaction;
-        var limit = timeouts.Of(steps.Timeout, transaction.Options.Token);
-        if (steps.EndsWithRollback && await transaction.RollBackAsync(limit, cancellation) is { } lost)
+        if (steps.EndsWithRollback)
         {
-            return new(StateOf(transaction), lost);
+            transaction.Dispose();
         }
 
         if (!steps.EndsWithCommit)
@@ -298,7 +279,7 @@ internal sealed class TransactionService(
         _ = access.BeginChange();
 
         // Wait even if the client disconnects, because a repeated commit must get this result.
-        var result = await transaction.CommitAsync(steps.Id, limit, CancellationToken.None);
+        var result = await transaction.CommitAsync(steps.Id, timeouts.Of(steps.Timeout, transaction.Options.Token), CancellationToken.None);
         if (result is WriteResult.NotDone { Failure: var failure })
         {
             return new(StateOf(transaction), failure);

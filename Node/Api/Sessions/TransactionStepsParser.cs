@@ -33,9 +33,6 @@ internal sealed record TransactionSteps(
     /// <summary>Whether it only shows that the client is alive.</summary>
     public bool IsKeepAlive => this is { Begin: null, Statements.Count: 0, EndsWithCommit: false, EndsWithRollback: false };
 
-    /// <summary>Whether it only waits for the commits before the transaction, because its client will read on another node.</summary>
-    public bool WaitsForGroup { get; init; }
-
     /// <summary>The node to which the client has sent this request; null if it begins the transaction.</summary>
     public NodeId? Via { get; init; }
 }

@@ -11,10 +11,10 @@ namespace DistDb.Node.Database.Writes;
 /// The only connection that modifies a database file. It belongs to the database's lane, and is used by one thread at a time. For each log
 /// entry, the lane calls <see cref="Begin"/>, then <see cref="Execute"/> (on the leader) or <see cref="Replay"/> for each write, and
 /// finally <see cref="Commit"/> or <see cref="Rollback"/>.
-/// <para>The writer can also contain the uncommitted changes of one interactive transaction: between two entries, on top of an entry
-/// that is about to commit it, or on top of the earlier transactions of a commit group. Those changes are rolled back whenever the writer
-/// is needed for something else. The <see cref="WriterStage"/> records what is currently open. Only <see cref="Move"/> changes the stage,
-/// and <see cref="CheckStage"/> compares it with SQLite's own state after every call that has run statements or changed the stage.</para>
+/// <para>The writer can also contain the uncommitted changes of one interactive transaction: between two entries, or on top of an entry
+/// that is about to commit it. Those changes are rolled back whenever the writer is needed for something else. The
+/// <see cref="WriterStage"/> records what is currently open. Only <see cref="Move"/> changes the stage, and <see cref="CheckStage"/>
+/// compares it with SQLite's own state after every call that has run statements or changed the stage.</para>
 /// <para><see cref="StatementExecutor"/> decides what state a statement may leave behind in the connection. That class and the writer's
 /// other helpers have no locks of their own, so only the writer may use them.</para>
 /// </summary>
@@ -118,9 +118,6 @@ internal sealed class DatabaseWriter : IDisposable
     /// </summary>
     public bool TransactionLost => _stage == WriterStage.EntryLost;
 
-    /// <summary>The interactive transaction that the last write of the open or last entry has committed, or null.</summary>
-    public Guid? LastTransaction { get; private set; }
-
     /// <summary>Whether an entry is open.</summary>
     public bool HasEntry => !IsBetweenEntries && _stage != WriterStage.Closed;
 
@@ -161,10 +158,9 @@ internal sealed class DatabaseWriter : IDisposable
     internal bool MayShareCommit => !_schema.IsChangedByEntry && !_schema.HasVirtualTables;
 
     /// <summary>Whether SQLite's transaction currently contains the uncommitted changes of an interactive transaction.</summary>
-    internal bool HasInteractiveTransaction =>
-        _stage is WriterStage.Transaction or WriterStage.TransactionOnGroup or WriterStage.TransactionOnEntry;
+    internal bool HasInteractiveTransaction => _stage is WriterStage.Transaction or WriterStage.TransactionOnEntry;
 
-    private bool IsBetweenEntries => _stage is WriterStage.Idle or WriterStage.Transaction or WriterStage.TransactionOnGroup;
+    private bool IsBetweenEntries => _stage is WriterStage.Idle or WriterStage.Transaction;
 
     /// <summary>Whether the open entry creates the database. No entry creates <c>main</c>.</summary>
     private bool IsCreatedByEntry => _previousIndex == 0 && System.IO.Path.GetFileNameWithoutExtension(Path) != DatabaseName.Main.Value;
@@ -213,7 +209,7 @@ internal sealed class DatabaseWriter : IDisposable
         }
 
         Move(WriterStage.Entry);
-        (_previousIndex, _entry, NextMark, LastTransaction) = (AppliedIndex, entry, Mark, null);
+        (_previousIndex, _entry, NextMark) = (AppliedIndex, entry, Mark);
         _changeLog.HasChanges = false;
         try
         {
@@ -286,7 +282,6 @@ internal sealed class DatabaseWriter : IDisposable
         if (outcome is WriteOutcome.Succeeded { Effect: var effect, Logged: var logged })
         {
             _executed.Add(new(logged is null ? command : command with { Statements = logged }, effect));
-            LastTransaction = command.Interactive?.Transaction;
         }
 
         EndWrite();
@@ -361,7 +356,6 @@ internal sealed class DatabaseWriter : IDisposable
     {
         RequireEntry();
         var outcome = _writes.Replay(_entry, write, ordinal, collectRows, interruption);
-        LastTransaction = write.Command.Interactive?.Transaction;
         EndWrite();
         interruption.ThrowIfCancellationRequested();
 
@@ -557,14 +551,12 @@ internal sealed class DatabaseWriter : IDisposable
     /// <param name="limit">The time limit of the statement.</param>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public StepOutcome Step(TransactionJournal transaction, Statement statement, WriteRights rights, TimeSpan limit) =>
-        RunSteps(rights, () =>
-            NoteGroupRule(transaction, Resume(transaction, rights, limit) ?? _steps.Step(transaction, statement, rights, limit))
-        );
+        RunSteps(rights, () => Resume(transaction, rights, limit) ?? _steps.Step(transaction, statement, rights, limit));
 
     /// <summary>Reapplies a transaction's changes without running a new statement, and compares its results if necessary.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public StepOutcome Check(TransactionJournal transaction, WriteRights rights, TimeSpan limit) =>
-        RunSteps(rights, () => NoteGroupRule(transaction, Resume(transaction, rights, limit) ?? default));
+        RunSteps(rights, () => Resume(transaction, rights, limit) ?? default);
 
     /// <summary>Returns the parameters and columns of a statement without executing it.</summary>
     /// <returns>The result is a <see cref="StatementDescription"/>.</returns>
@@ -582,9 +574,17 @@ internal sealed class DatabaseWriter : IDisposable
             return;
         }
 
-        var isOnGroup = _stage == WriterStage.TransactionOnGroup;
         Move(HasEntry ? WriterStage.Entry : WriterStage.Idle);
-        UndoTransaction(withPredecessors: isOnGroup);
+        try
+        {
+            _savepoint.Rollback();
+        }
+        finally
+        {
+            _statements.EndTransaction();
+        }
+
+        _schema.EndInteractive();
         LockAgain();
         CheckStage();
     }
@@ -683,13 +683,6 @@ internal sealed class DatabaseWriter : IDisposable
         }
     }
 
-    /// <summary>Records whether the transaction that has just run may commit in a group, and returns the outcome unchanged.</summary>
-    private StepOutcome NoteGroupRule(TransactionJournal transaction, StepOutcome outcome)
-    {
-        transaction.MustCommitAlone = _connection.HasForeignKeyViolation || _schema.HasWrittenVirtualTables;
-        return outcome;
-    }
-
     /// <summary>Reapplies a transaction's changes if necessary. Returns null, or the outcome of its request if that fails.</summary>
     private StepOutcome? Resume(TransactionJournal transaction, WriteRights rights, TimeSpan limit)
     {
@@ -699,71 +692,8 @@ internal sealed class DatabaseWriter : IDisposable
             return null;
         }
 
-        if (transaction.Predecessor is null)
-        {
-            Suspend();
-        }
-        else if (KeepPredecessors(transaction, rights, limit) is { } failed)
-        {
-            return failed;
-        }
-
+        Suspend();
         return MakePresent(transaction, rights, limit) is { } lost ? new(null, lost, IsOver: true) : null;
-    }
-
-    /// <summary>
-    /// Ensures that the writer contains exactly the changes of the transactions that precede a group member. Usually they are still there.
-    /// If the writer was needed for something else in between, those transactions are executed again.
-    /// </summary>
-    /// <returns>Null, or the outcome of the member's request if that is not possible.</returns>
-    private StepOutcome? KeepPredecessors(TransactionJournal member, WriteRights rights, TimeSpan limit)
-    {
-        var predecessor = member.Predecessor!;
-        if (_present?.Predecessor == predecessor)
-        {
-            // The previous member has ended without a commit.
-            UndoTransaction(withPredecessors: false);
-            if (_connection.InTransaction)
-            {
-                return null;
-            }
-        }
-
-        if (Resume(predecessor, rights, limit) is { } failed)
-        {
-            return failed;
-        }
-
-        // The leader will refuse a commit whose key is already used. This member can still succeed if it has not seen that commit's rows.
-        if ((predecessor.CommitKey is { } key && _writes.IsUsed(key)) || _statements.CompleteTransaction() is not null)
-        {
-            return new(null, TransactionJournal.PredecessorLost, IsOver: true);
-        }
-
-        Move(WriterStage.TransactionOnGroup, member);
-        _statements.EndTransaction();
-        _savepoint.Keep();
-        return null;
-    }
-
-    /// <summary>Rolls back the savepoint of the interactive transaction. SQLite's whole transaction may end with it.</summary>
-    private void UndoTransaction(bool withPredecessors)
-    {
-        try
-        {
-            if (withPredecessors)
-            {
-                _transaction.Rollback();
-            }
-
-            _savepoint.Rollback();
-        }
-        finally
-        {
-            _statements.EndTransaction();
-        }
-
-        _schema.EndInteractive();
     }
 
     /// <summary>Begins the savepoint of a transaction, and executes its earlier statements. Returns why they failed, or null.</summary>
@@ -771,12 +701,7 @@ internal sealed class DatabaseWriter : IDisposable
     {
         LockAgain();
         _savepoint.Begin(ordinal: 0);
-        Move(
-            HasEntry ? WriterStage.TransactionOnEntry
-                : transaction.Predecessor is null ? WriterStage.Transaction
-                : WriterStage.TransactionOnGroup,
-            transaction
-        );
+        Move(HasEntry ? WriterStage.TransactionOnEntry : WriterStage.Transaction, transaction);
         _statements.BeginTransaction(transaction.Rules.WithoutForeignKeys);
         var isNewContent = transaction.MustCompare || HasEntry || AppliedIndex > transaction.Position;
         var contentTimeMs = _executed.Count > 0 ? _entry.TimeMs : Math.Min(AppliedTimeMs, rights.LogTimeMs ?? long.MaxValue);
@@ -867,9 +792,7 @@ internal sealed class DatabaseWriter : IDisposable
                     or
                     (WriterStage.TransactionOnEntry, WriterStage.Entry)
                     or
-                    (WriterStage.Transaction or WriterStage.TransactionOnGroup, WriterStage.TransactionOnGroup or WriterStage.Idle)
-                    or
-                    (WriterStage.Entry or WriterStage.EntryUndone or WriterStage.EntryLost, WriterStage.Idle)
+                    (WriterStage.Transaction or WriterStage.Entry or WriterStage.EntryUndone or WriterStage.EntryLost, WriterStage.Idle)
                     or
                     (_, WriterStage.Closed),
             "This change of the stage"

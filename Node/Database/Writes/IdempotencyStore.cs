@@ -125,20 +125,6 @@ internal sealed class IdempotencyStore(
             );
     }
 
-    /// <summary>Whether a new write with a key would be refused. A key that has expired, but is still stored, counts as used.</summary>
-    public bool IsUsed(string key)
-    {
-        var (row, number) = RowOf(key);
-        if (!_find.Bind(1, row).Bind(2, 0).Step())
-        {
-            return false;
-        }
-
-        var last = NumberIn(_find.Blob(0));
-        _find.Reset();
-        return number <= last;
-    }
-
     /// <summary>Stores a write's result. Deletes the oldest keys beyond the limits, and some expired ones.</summary>
     /// <param name="command">A write that succeeded.</param>
     /// <param name="results">The result of <see cref="ResultCodec.Encode"/>.</param>

@@ -36,14 +36,6 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
                 + "The transaction was rolled back; run it again from the beginning."
         );
 
-    /// <summary>The error for a member of a group that has seen the rows of a commit which has then failed.</summary>
-    internal static Failure PredecessorLost { get; } =
-        new(
-            FailureCode.TransactionLost,
-            "The transaction shared the write lock with other transactions, and may have seen rows from a transaction whose commit then "
-                + "failed or was not confirmed. It was rolled back; discard what it has read, and run it again from the beginning."
-        );
-
     /// <summary>The transaction's time and random seed. The time advances when the statements are repeated after other writes.</summary>
     public TransactionContext Context { get; set; } = context;
 
@@ -60,19 +52,6 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
 
     /// <summary>Whether the client has seen the data at <see cref="Position"/> on another node, even if there are no steps yet.</summary>
     public bool IsResumed { get; init; }
-
-    /// <summary>The finished transaction of the same group on whose uncommitted changes this transaction runs, or null.</summary>
-    public TransactionJournal? Predecessor { get; set; }
-
-    /// <summary>The commit's idempotency key, once other transactions may run on top of this transaction; otherwise null.</summary>
-    public string? CommitKey { get; set; }
-
-    /// <summary>
-    /// Whether the transaction cannot commit in a group. This is the case if it violates a deferred foreign key, because its commit then
-    /// fails and leaves it open. It is also the case after a write to a virtual table, which the leader can undo only together with all
-    /// earlier members.
-    /// </summary>
-    public bool MustCommitAlone { get; set; }
 
     /// <summary>The master's node id, if the client has sent one of the statements to the master; otherwise null.</summary>
     public int? Master { get; set; }
@@ -118,9 +97,6 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
     /// <summary>The ordinals that seed the random numbers of the next statement.</summary>
     internal SeedOrdinals NextOrdinals => OrdinalsOf(StatementCount, _readCount);
 
-    /// <summary>Whether reads must be kept. A pinned transaction's reads are only compared again if it must leave a group.</summary>
-    private bool NeedsReads => !IsPinned || Predecessor is not null;
-
     /// <summary>On the leader, the journal that arrived with a commit. It can be compared and committed, but not continued.</summary>
     public static TransactionJournal Of(CommitRequest commit) =>
         new(commit.Context, commit.Rules)
@@ -146,11 +122,11 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
         _readCount++;
     }
 
-    /// <summary>Notes that the transaction acquired the write lock at an entry, or its group has been committed in that entry.</summary>
+    /// <summary>Notes that the transaction acquired the write lock at an entry.</summary>
     public void Pin(long position)
     {
-        MustCompare |= _steps.Count > 0 && (position > Position || Predecessor is not null);
-        (Position, Predecessor, IsPinned) = (Math.Max(Position, position), null, true);
+        MustCompare |= _steps.Count > 0 && position > Position;
+        (Position, IsPinned) = (Math.Max(Position, position), true);
     }
 
     /// <summary>Changes the time of its statements, in milliseconds since 1970 UTC.</summary>
@@ -168,7 +144,7 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
     {
         var isRead = kind == InteractiveStatementKind.Read;
         var tellsNothing = outcome.Failure is { } failure && !JournalStep.DependsOnData(failure);
-        if (!isRead || (NeedsReads && !tellsNothing))
+        if (!isRead || (!IsPinned && !tellsNothing))
         {
             var logged =
                 isRead ? null
@@ -210,7 +186,7 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
     /// </summary>
     internal void DropUnneededReads()
     {
-        if (!NeedsReads && !MustCompare && _steps.Count > StatementCount)
+        if (IsPinned && !MustCompare && _steps.Count > StatementCount)
         {
             _steps = _steps.FindAll(step => step.Logged is not null);
             Bytes = _steps.Sum(step => WriteSize.Of([step.Statement]));

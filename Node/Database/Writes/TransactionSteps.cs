@@ -13,15 +13,13 @@ internal sealed class TransactionSteps(Connection connection, WriterTransaction 
     /// <param name="statement">A single statement other than BEGIN, COMMIT and ROLLBACK.</param>
     /// <param name="rights">The client's permissions, and its limit of result bytes.</param>
     /// <param name="limit">The time limit of the statement.</param>
-    /// <returns>For a member of a group, any error ends this execution and leaves the journal unchanged. The error may come from rows that
-    /// are never committed, so the member must repeat the statement after its group.</returns>
     public StepOutcome Step(TransactionJournal transaction, Statement statement, WriteRights rights, TimeSpan limit)
     {
         statement = transaction.Prepare(statement);
         var (result, failure, kind) = Run(transaction, statement, transaction.NextOrdinals, rights, limit);
 
         // After an interrupt or ON CONFLICT ROLLBACK, SQLite has rolled back the whole transaction.
-        if (!connection.InTransaction || (failure is not null && transaction.Predecessor is not null))
+        if (!connection.InTransaction)
         {
             return new(null, failure, IsOver: true);
         }

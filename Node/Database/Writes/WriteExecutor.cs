@@ -139,9 +139,6 @@ internal sealed class WriteExecutor(
         }
     }
 
-    /// <inheritdoc cref="IdempotencyStore.IsUsed"/>
-    public bool IsUsed(string key) => _requests.IsUsed(key);
-
     /// <inheritdoc cref="IdempotencyStore.Renumber"/>
     public void Renumber(EntryContext entry, long index) => _requests.Renumber(entry, index);
 

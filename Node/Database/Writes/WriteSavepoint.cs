@@ -85,14 +85,6 @@ internal sealed class WriteSavepoint(
         return changes.FinishHash();
     }
 
-    /// <summary>Ends an interactive transaction whose effects stay until SQLite's whole transaction is rolled back.</summary>
-    public void Keep()
-    {
-        _release.Run();
-        changes.Cut(_mark);
-        End(hasSucceeded: true);
-    }
-
     /// <summary>Rolls back a write, if necessary with the whole transaction. Does nothing if SQLite has already done that.</summary>
     public void Rollback()
     {

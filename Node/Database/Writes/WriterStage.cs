@@ -12,9 +12,6 @@ internal enum WriterStage
     /// <summary>The effects of one interactive transaction, in a savepoint that is never released.</summary>
     Transaction,
 
-    /// <summary>The effects of the finished transactions of a group, and on top of them the savepoint of the next one.</summary>
-    TransactionOnGroup,
-
     /// <summary>The writes of an open log entry.</summary>
     Entry,
 

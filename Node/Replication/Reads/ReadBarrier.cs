@@ -18,7 +18,6 @@ namespace DistDb.Node.Replication.Reads;
 /// <param name="findLeasedIndex">Returns such an index if this node's lease provides one immediately; otherwise null.</param>
 /// <param name="leasedIndex">Waits for such an index, for a read that may use a lease.</param>
 /// <param name="staleness">Returns how old data can be that includes an entry; null if that is unknown.</param>
-/// <param name="flushGroup">Makes a database's commit group send its commits, and waits for their result; null without a group.</param>
 /// <param name="waitMax">
 /// How long a read waits for other nodes, regardless of its deadline, so that its client can try a different node.
 /// </param>
@@ -32,7 +31,6 @@ internal sealed class ReadBarrier(
     Func<LogIndex?> findLeasedIndex,
     Func<CancellationToken, Task<LogIndex>> leasedIndex,
     Func<LogIndex, TimeSpan?> staleness,
-    Func<string, Task?> flushGroup,
     TimeSpan waitMax,
     TimeProvider time
 )
@@ -59,15 +57,6 @@ internal sealed class ReadBarrier(
         if (await AdmitReadAsync(database, isStrong: false, deadline, cancellationToken) is { } refusal)
         {
             return refusal;
-        }
-
-        if (
-            consistency is { IsStrong: true, IgnoresGroup: false }
-            && database is not null
-            && await WaitForGroupAsync(database, deadline, cancellationToken) is { } unsettled
-        )
-        {
-            return unsettled;
         }
 
         if (scheduler.FindDeferred(database) is var (deferred, until))
@@ -104,31 +93,6 @@ internal sealed class ReadBarrier(
                     $"This node's data may be older than \"max_staleness_ms\" allows, and newer data is not available. {failure.Detail}",
             }
             : failure;
-    }
-
-    /// <summary>
-    /// Waits for the commits that have passed a database's write lock on to another transaction of this node. They are not acknowledged
-    /// yet, but that transaction's client expects to see them on all its connections, as it would in a file (ADR 58).
-    /// </summary>
-    /// <returns>Null, or an error if those commits have no result in time.</returns>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
-    public async ValueTask<Failure?> WaitForGroupAsync(string database, Deadline deadline, CancellationToken cancellationToken)
-    {
-        if (flushGroup(database) is not { } settled)
-        {
-            return null;
-        }
-
-        using var timeout = deadline.Earlier(time.DeadlineAfter(waitMax)).CancelAfter(cancellationToken, availability.Stopped);
-        await settled.WaitAsync(timeout.Token).SuppressThrowing();
-        cancellationToken.ThrowIfCancellationRequested();
-        return settled.IsCompleted ? null
-            : availability.Stopped.IsCancellationRequested ? NodeAvailability.Stopping
-            : new(
-                FailureCode.NoQuorum,
-                $"The read must see the transactions that this node is committing, and they have no result yet: "
-                    + $"{availability.DescribeQuorum()} Use consistency \"local\" to read what this node has."
-            );
     }
 
     /// <summary>Why this node does not serve a database, or null. Waits a moment if a copy or a verdict is about to arrive.</summary>

@@ -14,12 +14,6 @@ internal readonly record struct ReadConsistency(bool IsStrong = false, LogIndex 
     /// <summary>Whether a strong read may rely on this node's lease, and so on clocks, instead of asking a majority (ADR 52).</summary>
     public bool MayUseLease { get; init; }
 
-    /// <summary>
-    /// Whether a strong read skips the wait for this node's commit group (ADR 58). This is used at the beginning of a transaction, which
-    /// reads nothing yet and may well become a member of that group.
-    /// </summary>
-    public bool IgnoresGroup { get; init; }
-
     /// <summary>Whether a query also sees the waiting writes of this node's outbox.</summary>
     public bool IsTentative { get; init; }
 }

@@ -2,7 +2,9 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
+using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Telemetry;
@@ -34,8 +36,11 @@ internal sealed class TableLock(NodeId origin, LockRequest request, Deadline dea
     /// </summary>
     public bool IsResumed { get; set; }
 
-    /// <summary>The holder's id in the list of activities. It changes when a group passes the lock to the next transaction.</summary>
-    public string ActivityId { get; set; } = Monitoring.ActivityId.OfTransaction(origin.Value, request.Holder);
+    /// <summary>The holder's id in the list of activities.</summary>
+    public string ActivityId { get; } = Monitoring.ActivityId.OfTransaction(origin.Value, request.Holder);
+
+    /// <summary>Whether its turn has come, and it only waits for the leadership to be confirmed.</summary>
+    public bool IsDue { get; set; }
 
     /// <summary>The grant; null while the request is waiting.</summary>
     public LockGrant? Grant { get; set; }
@@ -56,6 +61,7 @@ internal sealed class TableLock(NodeId origin, LockRequest request, Deadline dea
 /// <param name="send">Sends a reply to a node, which may be this one.</param>
 internal sealed class LockTable(
     DatabaseSet databases,
+    RaftLoop raft,
     WriteQueue queue,
     WriteScheduler scheduler,
     Authority authority,
@@ -64,7 +70,9 @@ internal sealed class LockTable(
     NodeInstruments instruments,
     TimeProvider time,
     Func<NodeId, bool> isConnected,
-    Action<NodeId, LockReply> send
+    Action<NodeId, LockReply> send,
+    ILogger logger,
+    CancellationToken stopped
 )
 {
     /// <summary>The intervals at which a lock holder is polled with and without waiting clients.</summary>
@@ -74,11 +82,11 @@ internal sealed class LockTable(
 
     /// <summary>
     /// How long the lock of a disconnected node is kept, so that the clients of a crashed process can resume their transactions on another
-    /// node. Each further member of a group gets the same time after the previous member.
+    /// node.
     /// </summary>
     private static readonly TimeSpan _resumptionMax = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>How long a new leader accepts claims to an earlier leader's locks, and waits for a resumed member to commit.</summary>
+    /// <summary>How long a new leader accepts claims to an earlier leader's locks, and reserves a database for a resumed transaction.</summary>
     private static readonly TimeSpan _claimMax = TimeSpan.FromSeconds(2);
 
     private readonly Lock _lock = new();
@@ -122,7 +130,7 @@ internal sealed class LockTable(
                     Reply(from, new(request.Term, request.Lock, null, LostInSilence(from)));
                     break;
                 case LockAction.Keep:
-                    (known.AskedAt, known.ActivityId) = (null, ActivityId.OfTransaction(from.Value, request.Holder));
+                    known.AskedAt = null;
                     break;
                 case LockAction.Release when known is not null:
                     End(known, reason: null);
@@ -148,20 +156,9 @@ internal sealed class LockTable(
             var refusal = authority.CheckWriter(next.Target.Caller, database, next.Target.AsOf)
                 ?? (databases.Names.Contains(database) ? null : DatabaseSet.NoSuchDatabase(database))
                 ?? (IsAtItsPlace(next) ? null : TransactionJournal.Overtaken);
-            if (refusal is not null)
-            {
-                End(next, refusal);
-                return;
-            }
-
-            (next.Grant, next.RepliedAt) = (new(new(databases.PositionOf(database)), clock.Next()), time.GetTimestamp());
-            instruments.LockGranted();
-            if (next.IsResumed)
-            {
-                instruments.TransactionResumed(hasSucceeded: true);
-            }
-
-            Reply(next.Origin, new(_term!.Value, next.Id, next.Grant));
+            var (term, grant) = (_term!.Value, new LockGrant(new(databases.PositionOf(database)), clock.Next()));
+            next.IsDue = true;
+            (_afterwards ??= []).Add(() => _ = AnswerAsync(term, next, grant, refusal).LogFailureAsync(logger, "Granting a write lock"));
         });
 
     /// <summary>Releases a lock whose holder's commit is part of a proposed entry, so that the next writer may proceed.</summary>
@@ -218,7 +215,7 @@ internal sealed class LockTable(
                 }
                 else if (one.Deadline.HasPassed)
                 {
-                    End(one, TimedOut(queue.BlockerOf(one.Database)));
+                    End(one, one.IsDue ? Unconfirmed : TimedOut(queue.BlockerOf(one.Database)));
                 }
             }
 
@@ -227,6 +224,13 @@ internal sealed class LockTable(
                 Signal(database);
             }
         });
+
+    private static Failure Unconfirmed { get; } =
+        new(
+            FailureCode.NoQuorum,
+            "The leader could not grant the write lock, because a majority of the nodes did not respond to it in time. The transaction "
+                + "was rolled back; run it again, if possible on another node."
+        );
 
     private static Failure LostInSilence(NodeId node) =>
         new(
@@ -242,6 +246,44 @@ internal sealed class LockTable(
                 + "transaction was rolled back; run it again.",
             SqliteErrors.Busy
         );
+
+    /// <summary>
+    /// Answers a request once the leadership is confirmed, which under a lease is at once (ADR 52). A leader that was replaced without
+    /// knowing it would let the holder read old rows, and a rollback would never reveal that.
+    /// </summary>
+    private async Task AnswerAsync(Term term, TableLock due, LockGrant grant, Failure? refusal)
+    {
+        var confirmed = raft.LeasedIndexAsync(stopped);
+        await confirmed.SuppressThrowing();
+        if (confirmed.IsCompletedSuccessfully && raft.Leadership.Leads(term))
+        {
+            Change(() => Answer(due, grant, refusal));
+        }
+    }
+
+    /// <summary>Grants or refuses a lock whose turn has come, unless its request has ended in the meantime.</summary>
+    private void Answer(TableLock due, LockGrant grant, Failure? refusal)
+    {
+        if (_all.GetValueOrDefault(due.Id) != due)
+        {
+            return;
+        }
+
+        if (refusal is not null)
+        {
+            End(due, refusal);
+            return;
+        }
+
+        (due.Grant, due.RepliedAt) = (grant, time.GetTimestamp());
+        instruments.LockGranted();
+        if (due.IsResumed)
+        {
+            instruments.TransactionResumed(hasSucceeded: true);
+        }
+
+        Reply(due.Origin, new(_term!.Value, due.Id, grant));
+    }
 
     private void Add(NodeId from, LockRequest request)
     {
@@ -296,7 +338,7 @@ internal sealed class LockTable(
     }
 
     /// <summary>
-    /// Queues the claim whose turn has come, or ends the reservation if no such claim arrived in time. The caller must hold the lane.
+    /// Queues a claim that may take the lock, or ends the reservation if no such claim arrived in time. The caller must hold the lane.
     /// </summary>
     private void AdmitClaim(string database)
     {
@@ -323,8 +365,8 @@ internal sealed class LockTable(
     }
 
     /// <summary>
-    /// Whether a claim may take the lock from its holder. A node that still responds keeps its lock, because a member that has left a group
-    /// could otherwise use its ticket to abort the other members.
+    /// Whether a claim may take the lock from its holder. A node that still responds keeps its lock, because a client could otherwise
+    /// evade the time limits of that node with its ticket.
     /// </summary>
     private bool MayReplace(TableLock claim, TableLock holder) =>
         claim.Target.Claim!.Lock == holder.Id
@@ -332,12 +374,7 @@ internal sealed class LockTable(
 
     /// <summary>Whether the database has exactly the content that the claiming transaction saw. True if there is no claim.</summary>
     private bool IsAtItsPlace(TableLock wanted) =>
-        wanted.Target.Claim switch
-        {
-            null => true,
-            { Predecessor: { } predecessor } => databases.LastTransactionOf(wanted.Database) == predecessor,
-            { Position: var position } => databases.PositionOf(wanted.Database) <= position,
-        };
+        wanted.Target.Claim is not { Position: var position } || databases.PositionOf(wanted.Database) <= position;
 
     /// <summary>Asks a holder's node whether it still needs the lock, or takes the lock away if that node is silent.</summary>
     private void Watch(TableLock held)
@@ -372,7 +409,7 @@ internal sealed class LockTable(
         if (_reservations.TryGetValue(ended.Database, out var reservation))
         {
             var isTurnOver = !reservation.Claims.Remove(ended) && ended is { IsResumed: true, Grant: not null };
-            reservation.End = isTurnOver ? time.DeadlineAfter(_resumptionMax) : reservation.End;
+            reservation.End = isTurnOver ? time.DeadlineAfter(TimeSpan.Zero) : reservation.End;
         }
 
         if (reason is not null)

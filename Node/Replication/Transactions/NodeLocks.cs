@@ -6,17 +6,9 @@ using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Transactions;
 
-/// <summary>The outcome of waiting for a write lock. If both members are null, the leader has granted the lock.</summary>
-/// <param name="Failure">Why the lock was not granted, or null.</param>
-/// <param name="Membership">The group that has passed its own lock on instead, or null.</param>
-internal readonly record struct LockAnswer(Failure? Failure = null, GroupMembership? Membership = null);
-
-/// <summary>
-/// A write lock that this node holds or is waiting for. It belongs to the node, because a group passes it from one transaction to the next.
-/// Only <see cref="NodeLocks"/> changes it.
-/// </summary>
+/// <summary>A write lock that a transaction of this node holds or is waiting for. Only <see cref="NodeLocks"/> changes it.</summary>
 /// <param name="deadline">When the request stops waiting for the lock.</param>
-internal sealed class WriteLock(Guid id, LockTarget target, Deadline deadline, TaskCompletionSource<LockAnswer> answer)
+internal sealed class WriteLock(Guid id, LockTarget target, Deadline deadline, TaskCompletionSource<Failure?> answer)
 {
     public Guid Id => id;
 
@@ -24,19 +16,17 @@ internal sealed class WriteLock(Guid id, LockTarget target, Deadline deadline, T
 
     public Deadline Deadline => deadline;
 
-    public TaskCompletionSource<LockAnswer> Answer => answer;
+    /// <summary>Null if the leader has granted the lock; otherwise why it has not.</summary>
+    public TaskCompletionSource<Failure?> Answer => answer;
 
     /// <summary>The transaction that holds the lock or is waiting for it.</summary>
-    public required Guid Holder { get; set; }
+    public required Guid Holder { get; init; }
 
-    /// <summary>The request's position among those that may receive the lock from a group; null if this request may not.</summary>
-    public long? GroupRank { get; set; }
+    /// <summary>The request's position among those of this node, so that a new leader gets them in the same order.</summary>
+    public long Rank { get; set; }
 
     /// <summary>The first grant; null while the request is waiting.</summary>
     public LockGrant? Grant { get; set; }
-
-    /// <summary>The timestamp of that grant.</summary>
-    public long GrantedAt { get; set; }
 
     /// <summary>The term of the last leader that granted the lock.</summary>
     public Term GrantedIn { get; set; }
@@ -49,9 +39,6 @@ internal sealed class WriteLock(Guid id, LockTarget target, Deadline deadline, T
 
     /// <summary>Whether the lock was also requested from a later leader, which may have granted it again after the commit.</summary>
     public bool IsResumed { get; set; }
-
-    /// <summary>Whether the leader has revoked the lock.</summary>
-    public bool IsLost { get; set; }
 
     /// <summary>Whether other clients were waiting for the lock when the leader last polled this node.</summary>
     public bool IsAwaited { get; set; }
@@ -116,13 +103,12 @@ internal sealed class NodeLocks(
 
     /// <summary>Requests a write lock. The caller must <see cref="Release"/> it, even if the request fails.</summary>
     /// <param name="holder">The transaction that needs the lock.</param>
-    /// <param name="mayJoinGroup">Whether a group may pass its own lock on instead.</param>
-    public WriteLock Request(Guid holder, LockTarget target, Deadline deadline, bool mayJoinGroup)
+    public WriteLock Request(Guid holder, LockTarget target, Deadline deadline)
     {
-        WriteLock wanted = new(runtime.NewGuid(), target, deadline, runtime.NewCompletion<LockAnswer>()) { Holder = holder };
+        WriteLock wanted = new(runtime.NewGuid(), target, deadline, runtime.NewCompletion<Failure?>()) { Holder = holder };
         Send(() =>
         {
-            wanted.GroupRank = mayJoinGroup ? ++_requestCount : null;
+            wanted.Rank = ++_requestCount;
             _all.Add(wanted.Id, wanted);
             return RequestsFor([wanted]);
         });
@@ -137,30 +123,6 @@ internal sealed class NodeLocks(
     /// <summary>Releases a lock, or cancels the request for it. Further calls do nothing.</summary>
     /// <param name="isCommitted">Whether the lock was returned with its commit, so that the leader needs no separate message.</param>
     public void Release(WriteLock ended, bool isCommitted = false) => End(ended, TransactionRunner.Interrupted, isCommitted);
-
-    /// <summary>Removes the database's oldest lock request that may join a group. The caller must answer that request.</summary>
-    /// <param name="held">The group's lock, which now belongs to the transaction of that request.</param>
-    /// <returns>The request; null if there is none, or if the group has lost its lock.</returns>
-    public WriteLock? PassOn(WriteLock held)
-    {
-        lock (_lock)
-        {
-            var oldest = _all
-                .Values.Where(one => one is { Grant: null, GroupRank: not null } && one.Target.Database == held.Target.Database)
-                .MinBy(one => one.GroupRank);
-            if (oldest is null || held.IsLost)
-            {
-                return null;
-            }
-
-            _all.Remove(oldest.Id);
-            held.Holder = oldest.Holder;
-            return oldest;
-        }
-    }
-
-    /// <summary>Tells the leader that a request is no longer waiting, because it has received the lock from a group.</summary>
-    public void Withdraw(WriteLock passed) => Send(() => Message(passed, LockAction.Release));
 
     /// <summary>
     /// Notes that a lock holder has executed a statement. A slow sync can block the thread that receives the leader's polls, so the node
@@ -202,18 +164,13 @@ internal sealed class NodeLocks(
             }
 
             wasWaiting = known.Grant is null;
-            (known.IsLost, known.IsAwaited, known.GrantedIn) = (reply.Grant is null, reply.IsAwaited, reply.Term);
-            known.HeardAt = runtime.Time.GetTimestamp();
-            if (wasWaiting)
-            {
-                (known.Grant, known.GrantedAt, known.GroupRank) = (reply.Grant, runtime.Time.GetTimestamp(), null);
-            }
-
+            (known.IsAwaited, known.GrantedIn, known.HeardAt) = (reply.IsAwaited, reply.Term, runtime.Time.GetTimestamp());
+            known.Grant ??= reply.Grant;
             return reply.IsQuestion && !isDiskHanging() ? Message(known, LockAction.Keep) : [];
         });
         if (wasWaiting)
         {
-            known!.Answer.TrySetResult(new(reply.Failure));
+            known!.Answer.TrySetResult(reply.Failure);
         }
         else if (known is not null && reply.Failure is { } failure)
         {
@@ -230,7 +187,7 @@ internal sealed class NodeLocks(
         Send(() =>
         {
             _leader = leadership.Leader is { } leader ? (leader, leadership.Term) : null;
-            var requests = RequestsFor(_all.Values.Where(IsUnanswered).OrderBy(one => one.Grant is null).ThenBy(one => one.GroupRank));
+            var requests = RequestsFor(_all.Values.Where(IsUnanswered).OrderBy(one => one.Grant is null).ThenBy(one => one.Rank));
             var count = requests.Count(request => request.IsResumption);
             return leadership.IsLeader ? requests : [.. requests, new(leadership.Term, Guid.Empty, LockAction.Announce) { Count = count }];
         });
@@ -263,7 +220,7 @@ internal sealed class NodeLocks(
         Send(() => (wasKnown = _all.Remove(ended.Id)) && (ended.IsResumed || !isCommitted) ? Message(ended, LockAction.Release) : []);
         if (wasKnown)
         {
-            ended.Answer.TrySetResult(new(reason));
+            ended.Answer.TrySetResult(reason);
         }
     }
 

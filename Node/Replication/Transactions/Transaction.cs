@@ -41,7 +41,7 @@ internal abstract record TransactionStage
 /// lane, and takes the write lock at its <see cref="LockTime"/>. Its <see cref="TransactionStage"/> records its progress, and only
 /// <see cref="Move"/> changes the stage.
 /// <para>Not thread safe, except for <see cref="Stage"/>, <see cref="TryRollBack"/>, <see cref="Dispose"/>, <see cref="Describe"/>,
-/// <see cref="EndIfRefused"/>, <see cref="WaitForGroupAsync"/> and <see cref="FindTimeout"/>.</para>
+/// <see cref="EndIfRefused"/> and <see cref="FindTimeout"/>.</para>
 /// </summary>
 internal sealed class Transaction(
     Guid id,
@@ -58,7 +58,6 @@ internal sealed class Transaction(
     StatementStatistics statistics,
     NodeLocks locks,
     TransactionRunner runner,
-    CommitGroups groups,
     EntryClock clock
 ) : IDisposable
 {
@@ -90,13 +89,6 @@ internal sealed class Transaction(
 
     // Why the transaction cannot write, or null. It is set if the snapshot has answered more reads than the journal can keep.
     private Failure? _writeRefusal;
-
-    // The result of the group commit whose uncommitted rows this transaction has seen. Null if there is none, or once the transaction has
-    // left that group.
-    private Task<LogIndex?>? _predecessorSettled;
-
-    // Whether all statements so far only use rows and savepoints. Schema changes are often slow, so they are kept out of groups.
-    private bool _isAboutRows = true;
 
     // The transaction's database; null until that database exists on this node.
     private DatabaseId? _database;
@@ -148,12 +140,6 @@ internal sealed class Transaction(
     public bool IsOver => _stage is not (Open or Committing);
 
     /// <summary>
-    /// Whether the transaction received the write lock before earlier commits were complete. Its results may show rows that are never
-    /// committed, so even its rollback can fail.
-    /// </summary>
-    public bool IsTentative => _predecessorSettled is not null;
-
-    /// <summary>
     /// With <see cref="TransactionOptions.WantsTickets"/>, a digest of all results so far. Null after an error that does not depend on the
     /// data, because no other node could reproduce the state that such an error leaves behind.
     /// </summary>
@@ -170,11 +156,6 @@ internal sealed class Transaction(
 
     /// <summary>The memory that is reserved for the transaction on this node, in bytes.</summary>
     internal long MemoryBytes => _memory.Bytes;
-
-    /// <summary>
-    /// Whether its commit was handed to a group. The transaction cannot continue after that, because its journal lacks the reads.
-    /// </summary>
-    private bool HasPassedLockOn => Journal.IsPinned && _held is { Lock: null } or { Membership: not null };
 
     private TransactionJournal Journal => _work.Journal;
 
@@ -219,8 +200,7 @@ internal sealed class Transaction(
         if (options.IsStrong || options.MinIndex > position.AppliedOf(options.Database))
         {
             Enter(isRunning: true, "BEGIN");
-            var consistency = Consistency with { IgnoresGroup = options.Mode != TransactionMode.ReadOnly };
-            var behind = await EndIfThrownAsync(barrier.WaitAsync(options.Database, consistency, deadline, cancellationToken).AsTask());
+            var behind = await EndIfThrownAsync(barrier.WaitAsync(options.Database, Consistency, deadline, cancellationToken).AsTask());
             Enter(isRunning: false, "BEGIN");
             if (behind is not null)
             {
@@ -293,16 +273,9 @@ internal sealed class Transaction(
         }
 
         _begunAtMs ??= clock.Read(0) - (long)_progress.Age.TotalMilliseconds;
-        var claim = _held.Lock is { } held
-            ? new LockClaim(held.Id, held.GrantedIn, Journal.Position, Journal.Predecessor?.Context.Transaction)
-            : null;
+        var claim = _held.Lock is { } held ? new LockClaim(held.Id, held.GrantedIn, Journal.Position) : null;
         return new(Journal.Context, _begunAtMs.Value, asOf, Journal.Position, claim);
     }
-
-    /// <summary>Waits until the group's earlier commits are visible on every node. Thread safe, even during a statement.</summary>
-    /// <inheritdoc cref="ReadBarrier.WaitForGroupAsync" path="/returns"/>
-    public ValueTask<Failure?> WaitForGroupAsync(TimeSpan limit, CancellationToken cancellationToken) =>
-        barrier.WaitForGroupAsync(options.Database, owner.Time.DeadlineAfter(limit), cancellationToken);
 
     /// <summary>The transaction's id in the list of activities.</summary>
     public string ActivityIdOn(NodeId self) => ActivityId.OfTransaction(self.Value, id);
@@ -596,7 +569,7 @@ internal sealed class Transaction(
                 new Committing(),
                 result switch
                 {
-                    WriteResult.NotDone { Failure.Code: FailureCode.Constraint } when !HasPassedLockOn => new Open(),
+                    WriteResult.NotDone { Failure.Code: FailureCode.Constraint } => new Open(),
                     WriteResult.NotDone { Failure: { Code: FailureCode.OutcomeUnknown } unknown } => new Unknown(unknown),
                     WriteResult.NotDone { Failure: var failure } => new RolledBack(failure),
                     _ => new Committed(((WriteResult.Done)result).Index),
@@ -604,21 +577,6 @@ internal sealed class Transaction(
             );
             Enter(isRunning: false, IsOver ? "" : "COMMIT");
         }
-    }
-
-    /// <summary>
-    /// Rolls the transaction back for its client. If it has run in a group, waits until the rows that it has seen are committed. A repeated
-    /// call has the same result, unless the first call reached its time limit.
-    /// </summary>
-    /// <param name="limit">Maximum time to wait.</param>
-    /// <param name="cancellationToken">Cancels the wait, not the rollback.</param>
-    /// <returns>Null, or an error if those rows are lost or may be. The transaction is rolled back in both cases.</returns>
-    public async ValueTask<Failure?> RollBackAsync(TimeSpan limit, CancellationToken cancellationToken)
-    {
-        Dispose();
-        return _predecessorSettled is { } settled
-            ? (await AwaitPredecessorsAsync(settled, limit, cancellationToken) as WriteResult.NotDone)?.Failure
-            : null;
     }
 
     /// <summary>Rolls the transaction back if it is still open.</summary>
@@ -656,10 +614,9 @@ internal sealed class Transaction(
             _memory.Dispose();
         }
 
-        // After a commit, the log entry undoes the tentative statements. In a group, the next member undoes the statements of its
-        // predecessor.
+        // After a commit, the log entry undoes the tentative statements.
         var isInLog = to is Committed && work.Journal.HasWritten;
-        runner.End(work, undoes: _place == Place.Lane && !isInLog && held.Membership is not { Group.IsClosed: false });
+        runner.End(work, undoes: _place == Place.Lane && !isInLog);
         Release(held, isInLog);
         owner.Forget(this);
         if (!_progress.IsRunning)
@@ -671,10 +628,7 @@ internal sealed class Transaction(
         return true;
     }
 
-    /// <summary>
-    /// Frees the journal, because an ended transaction is kept for minutes. The journal is replaced instead of cleared, because another
-    /// member of the group may still need it.
-    /// </summary>
+    /// <summary>Frees the journal, because an ended transaction is kept for minutes. It is replaced, because a lane may still use it.</summary>
     private void ForgetJournal() => _work = new(options, new(Journal.Context)) { AsOf = _work.AsOf };
 
     /// <summary>
@@ -694,23 +648,30 @@ internal sealed class Transaction(
     {
         held.Snapshot?.Snapshot.Dispose();
         held.Snapshot?.Lease.Dispose();
-        if (held.Membership is { Group: var group })
-        {
-            group.Leave(id);
-        }
-        else if (held.Lock is not null)
+        if (held.Lock is not null)
         {
             locks.Release(held.Lock, isInLog);
         }
     }
 
-    /// <summary>Sends the journal to the leader, alone or with a group.</summary>
+    /// <summary>Sends the journal to the leader.</summary>
     private async Task<WriteResult> ReplicateAsync(string? key, TimeSpan limit, CancellationToken cancellationToken)
     {
         _work.PausesAt = null;
-        var result = _held.Membership?.Group.TryAdd(Journal, CreateCommit(key, limit)) is { } asMember
-            ? await asMember.WaitAsync(cancellationToken)
-            : await CommitWithoutPredecessorAsync(key, limit, cancellationToken);
+        var commit = new WriteCommand
+        {
+            Database = options.Database,
+            IsTransaction = true,
+            Interactive = new(Journal.Context.Transaction),
+            Commit = Journal.ToCommit() with { Lock = _held.Lock?.Id },
+            IdempotencyKey = key,
+            Caller = options.Caller,
+            AsOf = _work.AsOf,
+        };
+
+        // The leader may compare the results, executes the statements again, and also records their changes.
+        limit += options.MayTakeLong ? CommitTimeFactor * _work.Spent : TimeSpan.Zero;
+        var result = await writes.WriteAsync(commit, limit, memory: null, cancellationToken);
         if (result is not WriteResult.NotDone { Failure: var failure })
         {
             return result;
@@ -733,51 +694,10 @@ internal sealed class Transaction(
         );
     }
 
-    private async Task<WriteResult> CommitWithoutPredecessorAsync(string? key, TimeSpan limit, CancellationToken cancellationToken)
-    {
-        // A transaction that claimed its lock begins no group, because the next member of its old group may be waiting for its turn.
-        var mayBeginGroup = _held is { Membership: null, Lock.Target.Claim: null } && _isAboutRows;
-        if (_held.Membership is not null && await LeaveGroupAsync(owner.Time.DeadlineAfter(limit), cancellationToken) is { } lost)
-        {
-            return new WriteResult.NotDone(lost);
-        }
-
-        var commit = CreateCommit(key, limit);
-        if (mayBeginGroup && groups.TryBegin(_held.Lock!, Journal, commit) is { } group)
-        {
-            TryHold(held => held with { Lock = null });
-            return await group.CommitAsync(writes);
-        }
-
-        return await writes.WriteAsync(commit.Command, commit.Limit, memory: null, cancellationToken);
-    }
-
-    private GroupedCommit CreateCommit(string? key, TimeSpan limit) =>
-        new(
-            new()
-            {
-                Database = options.Database,
-                IsTransaction = true,
-                Interactive = new(Journal.Context.Transaction),
-                Commit = Journal.ToCommit() with { Lock = _held.Lock?.Id, Predecessor = Journal.Predecessor?.Context.Transaction },
-                IdempotencyKey = key,
-                Caller = options.Caller,
-                AsOf = _work.AsOf,
-            },
-            // The leader may compare the results, executes the statements again, and also records their changes.
-            limit + (options.MayTakeLong ? CommitTimeFactor * _work.Spent : TimeSpan.Zero)
-        );
-
     /// <summary>Ends a transaction without writes, which needs no entry.</summary>
     private async Task<WriteResult> ConfirmReadsAsync(TimeSpan limit, CancellationToken cancellationToken)
     {
-        if (_held.Membership is { Group: var group, Settled: var settled })
-        {
-            group.Leave(id);
-            return await AwaitPredecessorsAsync(settled, limit, cancellationToken);
-        }
-
-        // The lock may have been granted by a leader that was already deposed, but the client was promised the latest data.
+        // The lock may have been lost without a notice, but the client was promised that no other client writes while it holds the lock.
         var failure = !Journal.IsPinned
             ? null
             : await CatchUpAsync(owner.Time.DeadlineAfter(limit), cancellationToken)
@@ -786,19 +706,6 @@ internal sealed class Transaction(
         return failure is null ? new WriteResult.Done(position.AppliedOf(options.Database), []) : new WriteResult.NotDone(failure);
 
         Failure? Refusal() => authority.CheckWriter(options.Caller, options.Database, _work.AsOf) ?? FindEndOfDatabase();
-    }
-
-    /// <summary>
-    /// Returns the result for a group member that has nothing to commit. The leader commits a group only in order, and only on the content
-    /// for which it granted the lock. If the commit before this member succeeded, the content that the member saw therefore really existed.
-    /// </summary>
-    private async Task<WriteResult> AwaitPredecessorsAsync(Task<LogIndex?> settled, TimeSpan limit, CancellationToken cancellationToken)
-    {
-        await ((Task)settled).WaitAsync(limit, owner.Time, cancellationToken).SuppressThrowing();
-        cancellationToken.ThrowIfCancellationRequested();
-        return settled.IsCompleted && await settled is { } index
-            ? new WriteResult.Done(index, [])
-            : new WriteResult.NotDone(TransactionJournal.PredecessorLost);
     }
 
     /// <summary>Reserves memory until the transaction ends. Returns false if not enough is available.</summary>
@@ -931,8 +838,7 @@ internal sealed class Transaction(
         }
 
         LeaveSnapshot();
-        var shape = new StatementShape(request.Statement!.Sql);
-        _isAboutRows &= shape is { ChangesRows: true } or { Verb: "SELECT" or "VALUES" } or { Control: not null };
+        var shape = new StatementShape(request.Statement.Sql);
         var needsLock =
             options.LockTime == LockTime.AtBeginning
             || (options.LockTime == LockTime.AtFirstWrite && !request.Describes && !shape.IsRead)
@@ -947,38 +853,17 @@ internal sealed class Transaction(
         }
 
         (_place, request) = (Place.Lane, request with { Via = Via });
-        if (_held.Membership is { Group: var group })
-        {
-            // An error may be caused by rows that are never committed. A client would not expect that from a constraint violation.
-            var stepCount = Journal.Steps.Count;
-            if (_isAboutRows && !group.IsClosed && await RunInLaneAsync(request, cancellationToken) is { Failure: null } inGroup)
-            {
-                return Keep(inGroup);
-            }
-
-            // A statement that was interrupted just after its success is in the journal, and must not run a second time.
-            if (
-                (
-                    Journal.Steps.Count > stepCount
-                        ? TransactionRunner.Interrupted
-                        : await LeaveGroupAsync(request.Deadline, cancellationToken)
-                ) is
-                { } lost
-            )
-            {
-                return Over(lost);
-            }
-        }
-
         var outcome = await RunInLaneAsync(request, cancellationToken);
-        return outcome.IsOver ? Over(runner.NoteConflict(_work, outcome.Failure!)) : Keep(outcome);
+        if (outcome.IsOver)
+        {
+            return Over(runner.NoteConflict(_work, outcome.Failure!));
+        }
 
         // The statement cannot be undone on its own. Besides, transactions that kept their memory could all end up waiting for each other's
         // memory.
-        StepOutcome Keep(StepOutcome done) =>
-            !TryKeepJournal(Journal.Bytes) ? Over(MemoryBudget.ExhaustedInTransaction)
+        return !TryKeepJournal(Journal.Bytes) ? Over(MemoryBudget.ExhaustedInTransaction)
             : IsOver ? Over(Ended)
-            : done;
+            : outcome;
     }
 
     private void LeaveSnapshot()
@@ -1017,9 +902,9 @@ internal sealed class Transaction(
         return failure?.Code == FailureCode.NoQuorum ? locks.NoLeader() : failure;
     }
 
-    /// <summary>Waits until this node has applied all acknowledged writes. Does not wait for a group's pending commits.</summary>
+    /// <summary>Waits until this node has applied all acknowledged writes.</summary>
     private ValueTask<Failure?> CatchUpAsync(Deadline deadline, CancellationToken cancellationToken) =>
-        barrier.WaitAsync(options.Database, Consistency with { IsStrong = true, IgnoresGroup = true }, deadline, cancellationToken);
+        barrier.WaitAsync(options.Database, Consistency with { IsStrong = true }, deadline, cancellationToken);
 
     private bool IsOvertaken(long index) => databases.PositionOf(options.Database) > index;
 
@@ -1037,13 +922,8 @@ internal sealed class Transaction(
         var behindUntil = isNew ? owner.Time.DeadlineAfter(deadline.Remaining / 2) : deadline;
         while (true)
         {
-            // A transaction that has read from a snapshot must not join a group, because its reads would be compared with uncommitted rows.
-            // The node itself takes the lock only to wait for all earlier commits, as before the write freeze of a move. As a group member,
-            // the node would freeze the database ahead of those commits, and they would fail.
-            var mayJoinGroup = isNew && _isAboutRows && options is { Client: not null, Resumes: null };
-            var wanted = locks.Request(id, new(options.Database, options.Caller, _work.AsOf, claim), deadline, mayJoinGroup);
-            var (refusal, membership) = await AwaitAnswerAsync(wanted, cancellationToken);
-            if (refusal is not null || membership is not null)
+            var wanted = locks.Request(id, new(options.Database, options.Caller, _work.AsOf, claim), deadline);
+            if (await AwaitAnswerAsync(wanted, cancellationToken) is { } refusal)
             {
                 return refusal;
             }
@@ -1066,39 +946,16 @@ internal sealed class Transaction(
     }
 
     /// <summary>Waits for the answer to a lock request, and adds the lock to the transaction's resources.</summary>
-    private async Task<LockAnswer> AwaitAnswerAsync(WriteLock wanted, CancellationToken cancellationToken)
+    /// <returns>Null, or why the lock was not granted.</returns>
+    private async Task<Failure?> AwaitAnswerAsync(WriteLock wanted, CancellationToken cancellationToken)
     {
         if (!TryHold(held => held with { Lock = wanted }))
         {
             locks.Release(wanted);
         }
 
-        // The answer is always awaited, because a group that passes its lock to this transaction would otherwise keep waiting for it.
-        LockAnswer answer;
-        using (cancellationToken.Register(Dispose))
-        {
-            answer = await wanted.Answer.Task;
-        }
-
-        if (answer.Membership is { Group: var group } membership)
-        {
-            locks.Withdraw(wanted);
-            if (TryHold(held => held with { Lock = group.Lock, Membership = membership }))
-            {
-                Bind();
-                Journal.MoveTo(membership.Predecessor.Context.TimeMs);
-                Journal.Pin(membership.Predecessor.Position);
-                (Journal.Predecessor, _predecessorSettled) = (membership.Predecessor, membership.Settled);
-                _place = options.BeginsInLane ? Place.Lane : _place;
-            }
-            else
-            {
-                group.Leave(id);
-            }
-        }
-
-        cancellationToken.ThrowIfCancellationRequested();
-        return IsOver ? new(Loss ?? Ended) : answer;
+        var refusal = await wanted.Answer.Task.WaitAsync(cancellationToken);
+        return IsOver ? Loss ?? Ended : refusal;
     }
 
     /// <summary>Waits until this node has applied an entry of the database. False if the deadline comes first.</summary>
@@ -1142,43 +999,6 @@ internal sealed class Transaction(
         return null;
     }
 
-    /// <summary>
-    /// Closes the group, waits for its result, and validates the journal against the committed data, keeping the write lock. The client may
-    /// have read on another connection, so the transaction must not follow a commit that this node could not confirm (docs/adr/0058).
-    /// </summary>
-    /// <returns>Null, or why the transaction cannot continue.</returns>
-    private async Task<Failure?> LeaveGroupAsync(Deadline deadline, CancellationToken cancellationToken)
-    {
-        if (_held.Membership?.Group.FlushAsync() is not { } commit)
-        {
-            return Ended;
-        }
-
-        await ((Task)commit).WaitAsync(deadline.Remaining, owner.Time, cancellationToken).SuppressThrowing();
-        cancellationToken.ThrowIfCancellationRequested();
-        var result = commit.IsCompleted ? await commit : null;
-        if (result is null or WriteResult.NotDone { Failure.Code: FailureCode.OutcomeUnknown })
-        {
-            return TransactionJournal.PredecessorLost;
-        }
-
-        var entry = (result as WriteResult.Done)?.Index ?? new(Journal.Position);
-        if (!await ReachAsync(entry, deadline, cancellationToken))
-        {
-            return Behind;
-        }
-
-        Journal.Pin(entry.Value);
-        var outcome = await RunInLaneAsync(new(Statement: null, deadline), cancellationToken);
-        if (outcome.Failure is { } failure)
-        {
-            return failure.Code == FailureCode.Busy ? TransactionJournal.PredecessorLost : failure;
-        }
-
-        _predecessorSettled = null;
-        return TryHold(held => held with { Membership = null }) ? null : Ended;
-    }
-
     private StepOutcome Over(Failure failure) => new(null, Lose(failure), IsOver: true);
 
     private static Failure Behind { get; } =
@@ -1211,9 +1031,6 @@ internal sealed class Transaction(
 
         /// <summary>The write lock that the transaction holds or is waiting for, or null.</summary>
         public WriteLock? Lock { get; init; }
-
-        /// <summary>The group that owns that lock, or null.</summary>
-        public GroupMembership? Membership { get; init; }
     }
 
     /// <summary>

@@ -25,7 +25,6 @@ internal sealed class TransactionRegistry(
     StatementStatistics statistics,
     NodeLocks locks,
     TransactionRunner runner,
-    CommitGroups groups,
     EntryClock clock,
     Action<string> suspect,
     NodeRuntime runtime
@@ -94,7 +93,6 @@ internal sealed class TransactionRegistry(
             statistics,
             locks,
             runner,
-            groups,
             clock
         );
         _transactions.TryAdd(opened.Id, opened);

@@ -55,9 +55,8 @@ internal sealed class LaneTransaction(TransactionOptions options, TransactionJou
 }
 
 /// <summary>What a transaction wants from its lane.</summary>
-/// <param name="Statement">The statement; null to only compare the journal with the current content.</param>
 /// <param name="Deadline">The deadline for both waiting and execution.</param>
-internal sealed record LaneRequest(Statement? Statement, Deadline Deadline)
+internal sealed record LaneRequest(Statement Statement, Deadline Deadline)
 {
     /// <summary>Whether to describe the statement instead of executing it. The result contains the description as rows.</summary>
     public bool Describes { get; init; }
@@ -85,11 +84,6 @@ internal sealed class TransactionRunner(
     NodeRuntime runtime
 )
 {
-    /// <summary>
-    /// A group member's statement delays the group's commits, so one that takes longer than this is run again after those commits.
-    /// </summary>
-    private static readonly TimeSpan _inGroupMax = TimeSpan.FromMilliseconds(250);
-
     private readonly Lock _lock = new();
     private readonly List<Call> _waiting = [];
     private readonly ConflictQueues _conflicts = new(runtime.Time);
@@ -134,9 +128,9 @@ internal sealed class TransactionRunner(
 
             // A transaction that another thread has just ended would never leave its queue again.
             var mayConflict = transaction is { Journal.IsPinned: false, Ended.IsCancellationRequested: false };
-            if (mayConflict && request is { Statement: { } statement, Describes: false })
+            if (mayConflict && !request.Describes)
             {
-                _conflicts.Join(transaction, statement, request.Deadline);
+                _conflicts.Join(transaction, request.Statement, request.Deadline);
             }
 
             _waiting.Add(call);
@@ -154,7 +148,7 @@ internal sealed class TransactionRunner(
     /// <summary>
     /// Notes that a transaction has ended. Stops its request, and lets the transactions that were waiting for it continue.
     /// </summary>
-    /// <param name="undoes">Whether the writer may still hold changes of the transaction that no entry or group member will undo.</param>
+    /// <param name="undoes">Whether the writer may still hold changes of the transaction that no entry will undo.</param>
     public void End(LaneTransaction transaction, bool undoes)
     {
         var (database, hasWork) = (transaction.Options.Database, undoes);
@@ -360,7 +354,7 @@ internal sealed class TransactionRunner(
             LogTimeMs = databases.LastTimeMs,
             Interruption = interruption,
         };
-        var limit = journal.Predecessor is not null && request.Deadline.Remaining > _inGroupMax ? _inGroupMax : request.Deadline.Remaining;
+        var (statement, limit) = (request.Statement, request.Deadline.Remaining);
         using var lease = databases.LeaseForWriting(database);
 
         // This check comes first, because the reads that it makes unnecessary must not count towards the size limit.
@@ -374,8 +368,7 @@ internal sealed class TransactionRunner(
         journal.Position = Math.Max(journal.Position, position.AppliedOf(database).Value);
         journal.DropUnneededReads();
         outcome =
-            request.Statement is not { } statement ? outcome
-            : FindExcess(journal, statement) is { } excess ? new(null, excess)
+            FindExcess(journal, statement) is { } excess ? new(null, excess)
             : request.Describes ? lease.Writer.Describe(journal, statement, rights, limit)
             : lease.Writer.Step(journal, statement, rights, limit);
         return interruption.IsCancellationRequested ? new(null, Interrupted, IsOver: true) : outcome;

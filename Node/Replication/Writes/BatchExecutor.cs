@@ -251,7 +251,7 @@ internal sealed class BatchExecutor(
             }
 
             instruments.BatchExecuted(batch.Succeeded.Count, _time.GetElapsedTime(batch.BegunAt));
-            if (batch.Succeeded[0].Write.Command.Commit is { Lock: { } returned, KeepsLock: false })
+            if (batch.Succeeded[0].Write.Command.Commit is { Lock: { } returned })
             {
                 locks.Release(returned);
             }
@@ -282,11 +282,7 @@ internal sealed class BatchExecutor(
             while (
                 executedCount < candidates.Count
                 && !IsLost()
-                && (
-                    executedCount == 0
-                    || candidates[executedCount].IsSuccessor
-                    || _time.GetElapsedTime(started) < options.Writes.BatchTimeMax
-                )
+                && (executedCount == 0 || _time.GetElapsedTime(started) < options.Writes.BatchTimeMax)
             )
             {
                 if (!TryExecute(candidates[executedCount], run, urgent))
@@ -314,11 +310,7 @@ internal sealed class BatchExecutor(
             {
                 PutBack(from: executedCount);
             }
-            else if (
-                executedCount == 1
-                || culprit.Write.IsSuccessor
-                || culprit.Outcome is WriteOutcome.Failed { Failure.Code: FailureCode.Timeout }
-            )
+            else if (executedCount == 1 || culprit.Outcome is WriteOutcome.Failed { Failure.Code: FailureCode.Timeout })
             {
                 batch.Unlogged.Add(culprit);
                 candidates.RemoveAt(executedCount - 1);
@@ -363,7 +355,7 @@ internal sealed class BatchExecutor(
 
         var rights = admission.RightsOf(write, run);
 
-        // A lock holder's commit is never cut short: it could not be executed later, and only its own group waits for it.
+        // A lock holder's commit is never cut short: it could not be executed later, and no other write shares its batch.
         var isShortened = write.Command is { Operation: null, Commit: null or { Lock: null } } && limit > urgent.Remaining + _overrunMax;
         limit = isShortened ? new(Math.Clamp(urgent.Remaining.Ticks / 2, _overrunMax.Ticks / 2, WriteScheduler.LongWrite.Ticks)) : limit;
         var started = _time.GetTimestamp();
@@ -452,13 +444,10 @@ internal sealed class BatchExecutor(
     )
     {
         var (name, entry) = (batch.Scope.Lane, batch.Transaction!);
-        var isAtItsPlace = commit.Predecessor is { } predecessor
-            ? batch.Succeeded is [.., { Write.Command.Commit: { } last }]
-                && (last.Context.Transaction, last.Lock) == (predecessor, commit.Lock)
-            : batch.Succeeded.Count == 0 && databases.PositionOf(name) <= commit.Position;
+        var isAtItsPlace = batch.Succeeded.Count == 0 && databases.PositionOf(name) <= commit.Position;
         var refusal =
-            isAtItsPlace ? null
-            : commit.Predecessor is not null ? TransactionJournal.PredecessorLost
+            commit.HasSeenUncommitted ? CommitRequest.GroupRefusal
+            : isAtItsPlace ? null
             : TransactionRunner.FindLoss(databases, name, journal, isOvertaken: journal.IsPinned);
         journal.Protocol = entry.Context.Protocol;
         if (journal.Context.TimeMs > entry.Context.TimeMs)

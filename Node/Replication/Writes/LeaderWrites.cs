@@ -25,16 +25,10 @@ internal sealed class LeaderWrites(
     /// <summary>At the leader, the number and approximate bytes of writes that wait to be executed; zero at other nodes.</summary>
     public (int Writes, long Bytes) QueueSize => queue.Size;
 
-    /// <summary>Queues a write, or a group of commits, if this node is the leader and has not received it before.</summary>
+    /// <summary>Queues a write, if this node is the leader and has not received it before.</summary>
     public void Enqueue(ForwardedWrite write)
     {
-        if (write.Successors.Count > 0)
-        {
-            var refusals = queue.EnqueueGroup([Receive(write), .. write.Successors.Select(Receive)]);
-            scheduler.TransactionChanged(write.Command.Lane, hasWork: false);
-            refusals.ForEach(refusal => send(new(refusal.Id.Node), refusal));
-        }
-        else if (scheduler.Enqueue(Receive(write)) is { } refusal)
+        if (scheduler.Enqueue(Receive(write)) is { } refusal)
         {
             send(new(write.Command.Id.Node), new WriteRefused(write.Command.Id, write.Term, refusal));
         }

@@ -119,7 +119,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         var result = RefusalOf(write) is { } refusal ? Refuse(refusal) : null;
         lock (_lock)
         {
-            if (result is null && TryAdd(write, deadline, resultBytesMax, NodeTracing.Current, abandoned, out result) is { } pending)
+            if (result is null && TryAdd(write, deadline, resultBytesMax, abandoned, out result) is { } pending)
             {
                 if (isDetached)
                 {
@@ -132,52 +132,6 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
 
         SendAttempts();
         return result;
-    }
-
-    /// <summary>
-    /// Adds the commits of a group. The pending commits are always sent in one message, so that any leader receives them in order.
-    /// </summary>
-    /// <param name="commits">The commits, in their order; their ids are assigned here.</param>
-    /// <param name="resultBytesMax">The maximum size of each commit's result rows, in bytes.</param>
-    /// <returns>Their results, in the same order.</returns>
-    public IReadOnlyList<Task<WriteResult>> SubmitGroup(IReadOnlyList<GroupedCommit> commits, long resultBytesMax)
-    {
-        var refusals = commits.Select(commit => RefusalOf(commit.Command)).ToList();
-        var results = new Task<WriteResult>[commits.Count];
-        lock (_lock)
-        {
-            List<Pending> group = [];
-            foreach (var (i, commit) in commits.Index())
-            {
-                if (refusals[i] is { } refusal)
-                {
-                    results[i] = Refuse(refusal);
-                }
-                else if (
-                    TryAdd(
-                        commit.Command,
-                        runtime.Time.DeadlineAfter(commit.Limit),
-                        resultBytesMax,
-                        commit.Trace,
-                        default,
-                        out results[i]
-                    ) is
-                    { } pending
-                )
-                {
-                    pending.Group = group;
-                    group.Add(pending);
-                }
-            }
-
-            if (group is [var first, ..])
-            {
-                AddAttempt(first);
-            }
-        }
-
-        SendAttempts();
-        return results;
     }
 
     /// <summary>
@@ -379,7 +333,6 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         WriteCommand write,
         Deadline deadline,
         long resultBytesMax,
-        ActivityContext trace,
         CancellationToken abandoned,
         out Task<WriteResult> result
     )
@@ -394,7 +347,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         var command = write with { Id = new(self.Value, incarnation, _nextSequence++) };
         var lane = _lanes.GetValueOrDefault(command.Lane) ?? (_lanes[command.Lane] = new());
         lane.Count++;
-        var pending = new Pending(command, lane, bytes, deadline, resultBytesMax, trace)
+        var pending = new Pending(command, lane, bytes, deadline, resultBytesMax, NodeTracing.Current)
         {
             AddedAtMs = runtime.Time.GetTickMs(),
             Abandoned = abandoned,
@@ -485,7 +438,6 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     private void Remove(Pending pending)
     {
         _pending.Remove(pending.Command.Id.Sequence);
-        pending.Group?.Remove(pending);
         pending.Lane.Detached.Remove(pending.Command.Id.Sequence);
         pending.Lane.HeldBack.Remove(pending.Command.Id.Sequence);
         _waiting.Remove(pending.Command, pending.Bytes);
@@ -619,31 +571,12 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         _holding.RemoveAll(lane => lane.HeldBack.Count == 0);
     }
 
-    /// <summary>Queues an attempt of a write, if it may be sent. A group's commits are sent with its first pending commit.</summary>
+    /// <summary>Queues an attempt of a write, if it may be sent.</summary>
     private void AddAttempt(Pending pending)
     {
-        var group = pending.Group;
-        if (
-            group is not null
-            && !(group[0] == pending && _leadership is { Term: var term } && group.TrueForAll(next => MayGoNow(next, term)))
-        )
+        if (NextAttempt(pending) is { } next)
         {
-            return;
-        }
-
-        if (NextAttempt(pending) is var (leader, attempt))
-        {
-            _unsent.Enqueue(
-                (
-                    leader,
-                    group is null
-                        ? attempt
-                        : attempt with
-                        {
-                            Successors = [.. group.Skip(1).Select(next => NextAttempt(next)!.Value.Attempt)],
-                        }
-                )
-            );
+            _unsent.Enqueue(next);
         }
     }
 
@@ -796,9 +729,6 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         public WriteCommand Command { get; } = command;
 
         public LaneWrites Lane { get; } = lane;
-
-        /// <summary>For a commit in a group, all pending commits of that group, in order; otherwise null.</summary>
-        public List<Pending>? Group { get; set; }
 
         public bool IsDetached => Lane.Detached.Contains(Command.Id.Sequence);
 

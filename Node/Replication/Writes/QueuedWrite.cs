@@ -19,9 +19,6 @@ internal sealed record QueuedWrite(
     /// <summary>If this item only reserves a place in the queue for a lock request, the requested write lock; otherwise null.</summary>
     public TableLock? LockRequester { get; init; }
 
-    /// <summary>Whether this is a group member's commit, which must be in the same entry as the preceding commit.</summary>
-    public bool IsSuccessor => Command.Commit?.Predecessor is not null;
-
     /// <summary>The node that must be the master if the write changes the schema.</summary>
     public int SchemaNode => Command.Commit?.Master ?? Command.Id.Node;
 

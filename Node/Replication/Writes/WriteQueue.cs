@@ -11,8 +11,7 @@ namespace DistDb.Node.Replication.Writes;
 /// other nodes. Thread safe.
 /// <para>
 /// Each lane has a queue, in order of arrival. A transaction gets the write lock when all earlier writes to its database are executed.
-/// Until it releases the lock, only its commit leaves the queue, together with the commits of its group. As a result, only the members of a
-/// group overtake other transactions and writes. Operations may run in any order.
+/// Until it releases the lock, only its commit leaves the queue. Operations may run in any order.
 /// </para>
 /// </summary>
 /// <param name="options">The limits.</param>
@@ -123,22 +122,6 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             }
 
             return verdict;
-        }
-    }
-
-    /// <summary>Adds the commits of a group at once, so that no batch takes only some of them.</summary>
-    /// <returns>The errors to send back at once.</returns>
-    public List<WriteRefused> EnqueueGroup(IReadOnlyList<ForwardedWrite> commits)
-    {
-        lock (_lock)
-        {
-            List<WriteRefused> refused = [];
-            foreach (var commit in commits)
-            {
-                refused.AddRange(Enqueue(commit) is { } failure ? [new(commit.Command.Id, commit.Term, failure)] : []);
-            }
-
-            return refused;
         }
     }
 
@@ -272,13 +255,9 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
 
             return taken;
 
-            // A group member always joins, because it would fail in a later batch. The member's node limits the size of the group.
-            bool MayJoin(QueuedWrite next) => !(next.RunsAlone || taken[0].RunsAlone) && (next.IsSuccessor || HasRoomFor(next));
-
-            // A group member that keeps the lock continues its transaction after this entry, so the entry must not contain another client's
-            // write.
-            bool HasRoomFor(QueuedWrite next) =>
-                taken[^1].Command.Commit is not { KeepsLock: true }
+            // A lock holder's commit has an entry of its own, so its client knows the content of the database as of that entry.
+            bool MayJoin(QueuedWrite next) =>
+                !(next.RunsAlone || taken[0].RunsAlone || taken[0].Command.Commit?.Lock is not null)
                 && taken.Count < options.BatchWritesMax
                 && bytes + next.Bytes <= options.BatchBytesMax;
         }
@@ -567,11 +546,11 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
 
         public void NoteExpired(TimeSpan wait) => ExpiredWait = LockHolder is not null && wait > ExpiredWait ? wait : ExpiredWait;
 
-        /// <summary>Adds a write at the end. Commits that return the write lock go to the front, in their order.</summary>
+        /// <summary>Adds a write at the end. The commit that returns the write lock goes to the front.</summary>
         public void Add(QueuedWrite write) => Insert(write, before: ReleasesLock(write) ? Find(other => !ReleasesLock(other)) : null);
 
         /// <summary>
-        /// Adds a write at the front, but behind the commits that it must wait for. A write that is put back also stays behind resumed
+        /// Adds a write at the front, but behind the commit that it must wait for. A write that is put back also stays behind resumed
         /// locks.
         /// </summary>
         public void PutBack(QueuedWrite write) =>

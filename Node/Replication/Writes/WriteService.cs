@@ -72,26 +72,6 @@ internal sealed class WriteService(
         return result;
     }
 
-    /// <summary>Replicates a group's commits in one log entry. Apart from that, each behaves as in <see cref="WriteAsync"/>.</summary>
-    /// <param name="commits">The commits to one database, in their order.</param>
-    /// <returns>Their results, in the same order.</returns>
-    public async Task<IReadOnlyList<Task<WriteResult>>> WriteGroupAsync(IReadOnlyList<GroupedCommit> commits)
-    {
-        var (started, first) = (timeouts.Time.GetTimestamp(), commits[0]);
-        if (await barrier.AdmitAsync(first.Command.Lane, timeouts.Time.DeadlineAfter(first.Limit), CancellationToken.None) is { } refusal)
-        {
-            return [.. commits.Select(_ => Task.FromResult<WriteResult>(new WriteResult.NotDone(refusal)))];
-        }
-
-        var known = recorder.DatabaseOf(first.Command);
-        return
-        [
-            .. commits.Zip(pending.SubmitGroup(commits, resultBytesMax), async (commit, result) =>
-                Conclude(commit.Command, known, await result, started)
-            ),
-        ];
-    }
-
     private async Task<WriteResult> ReplicateAsync(
         WriteCommand write,
         TimeSpan timeout,
@@ -146,12 +126,6 @@ internal sealed class WriteService(
             await barrier.CatchUpAsync(DatabaseName.Cluster, deadline, cancellationToken);
         }
 
-        return Conclude(write, known, result, started);
-    }
-
-    /// <summary>Records the result of a write, and returns it in the form that is sent to its client.</summary>
-    private WriteResult Conclude(WriteCommand write, DatabaseId? known, WriteResult result, long started)
-    {
         if (write.IdempotencyKey is not null && result is WriteResult.NotDone { Failure: { Code: FailureCode.DiskFull } full })
         {
             // The disk may have been too full to look up the id. A client that then retried with a new id would apply the write twice.

@@ -1,4 +1,3 @@
-using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Replication.Transactions;
@@ -12,8 +11,7 @@ namespace DistDb.Tests.Simulator.Workloads;
 /// </summary>
 /// <param name="cluster">The cluster, which has no other faults meanwhile.</param>
 /// <param name="changed">That node.</param>
-/// <param name="isForGroup">Whether to use the file for a group of transactions, instead of in a random way.</param>
-internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine changed, bool isForGroup) : Workload(cluster)
+internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine changed) : Workload(cluster)
 {
     /// <summary>What the disk does.</summary>
     public const string Change = "UPDATE account SET balance = 81";
@@ -30,12 +28,7 @@ internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine cha
     {
         // A payout can go wrong only if the changed file is the leader's.
         var isLeader = changed.Node!.Topology.Leader == changed.Node.Id;
-        return
-        [
-            isForGroup ? PayInGroupAsync()
-            : isLeader && Random.Next(3) == 0 ? PayOutAsync()
-            : Random.Pick(CopyAsync, ExportAsync, PayOutAsync)(),
-        ];
+        return [isLeader && Random.Next(3) == 0 ? PayOutAsync() : Random.Pick(CopyAsync, ExportAsync, PayOutAsync)()];
     }
 
     public override async Task CheckAsync()
@@ -89,20 +82,6 @@ internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine cha
             "UPDATE account SET balance = balance - 50 WHERE balance >= 50",
             debit => debit.RowsAffected > 0 ? "INSERT INTO payout VALUES (50)" : Read
         );
-
-    /// <summary>
-    /// One transaction debits, and the next one pays if it sees that. On the changed node, they usually share an entry, in which only the
-    /// debit has another effect on the other nodes.
-    /// </summary>
-    private async Task PayInGroupAsync()
-    {
-        const string Debit = "UPDATE account SET balance = balance - 50 WHERE balance >= 50";
-        var options = NewOptions() with { Mode = TransactionMode.Immediate };
-        await Task.WhenAll(
-            RunAsync(changed.Process!, options, Read, _ => Debit),
-            RunAsync(changed.Process!, options, Read, read => read.Rows!.Rows[0][0].Integer == 31 ? "INSERT INTO payout VALUES (50)" : Read)
-        );
-    }
 
     private TransactionOptions NewOptions() => new() { Database = Name, Client = ClientAddress.Application };
 

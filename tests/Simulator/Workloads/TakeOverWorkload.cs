@@ -42,22 +42,17 @@ internal sealed class TakeOverWorkload(RandomCluster cluster, string database) :
     }
 
     /// <summary>
-    /// Kills a node while its transactions have the write lock or share it, and a writer on another node waits. The cluster must have no
-    /// other faults. Then none of them may fail.
+    /// Kills a node while its transaction has the write lock, and a writer on another node waits. The cluster must have no
+    /// other faults. Then the transaction must not fail.
     /// </summary>
     private async Task SurviveAsync()
     {
         var origin = Random.Pick(Cluster.Members);
         var other = Random.Pick(Cluster.Members.Except([origin]).ToList());
         var (process, waiting, crash) = (origin.Process!, Task.CompletedTask, Task.CompletedTask);
-        var count = Cluster.Settings.Replication.Transactions.GroupCommit > TimeSpan.Zero ? Random.Next(1, 5) : 1;
-        var outcomes = await Task.WhenAll(
-            Enumerable
-                .Range(1, count)
-                .Select(rank => RunAsync(process, TransactionMode.Immediate, readsElsewhere: false, rank == count ? CrashAsync : null))
-        );
+        var outcome = await RunAsync(process, TransactionMode.Immediate, readsElsewhere: false, CrashAsync);
         await Task.WhenAll(waiting, crash);
-        Require(outcomes.All(outcome => outcome == Outcome.Done), $"Of {count} transactions, one has not survived its node.");
+        Require(outcome == Outcome.Done, "A transaction has not survived its node.");
 
         async Task CrashAsync()
         {

@@ -45,19 +45,16 @@ internal sealed class WriteLockWorkload(RandomCluster cluster) : Workload(cluste
 
     private void OnSending(Letter letter)
     {
-        foreach (var commit in letter.Message is ForwardedWrite first ? first.Successors.Prepend(first) : [])
+        // This is how a file that silently differs looks to the leader. A changed file is usually repaired before its node gets a write
+        // lock.
+        if (
+            letter.Message is ForwardedWrite { Command.Commit: { Context.Transaction: var id, Steps: JournalStep[] steps } }
+            && _falsified.TryGetValue(id, out var isFalsified)
+            && !isFalsified
+        )
         {
-            // This is how a file that silently differs looks to the leader. A changed file is usually repaired before its node gets a write
-            // lock.
-            if (
-                commit.Command.Commit is { Context.Transaction: var id, Steps: JournalStep[] steps }
-                && _falsified.TryGetValue(id, out var isFalsified)
-                && !isFalsified
-            )
-            {
-                var nothing = RandomCluster.Sql("DELETE FROM locked WHERE 0");
-                (steps[^1], _falsified[id]) = (new(nothing, Digest: 0, nothing, ContinuesRowid: false), true);
-            }
+            var nothing = RandomCluster.Sql("DELETE FROM locked WHERE 0");
+            (steps[^1], _falsified[id]) = (new(nothing, Digest: 0, nothing, ContinuesRowid: false), true);
         }
     }
 

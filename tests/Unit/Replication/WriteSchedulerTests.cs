@@ -511,7 +511,6 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
             () => null,
             _ => throw new NotSupportedException(),
             _ => null,
-            _ => null,
             default,
             _time
         );

@@ -44,7 +44,6 @@ public sealed class NodeOptionsTests : IDisposable
         ["--transaction-idle 4s"] = (s => s.Replication.Transactions.Idle, TimeSpan.FromSeconds(4)),
         ["--transaction-timeout 29s"] = (s => s.Replication.Transactions.Timeout, TimeSpan.FromSeconds(29)),
         ["--lock-silence 3s"] = (s => s.Replication.Transactions.LockSilence, TimeSpan.FromSeconds(3)),
-        ["--group-commit 0"] = (s => s.Replication.Transactions.GroupCommit, TimeSpan.Zero),
         ["--drain-timeout 4s"] = (s => s.Replication.Transactions.DrainTimeout, TimeSpan.FromSeconds(4)),
         ["--shutdown-delay 7s"] = (s => s.Http.ShutdownDelay, TimeSpan.FromSeconds(7)),
         ["--transaction-lifetime 9m"] = (s => s.Replication.Transactions.Lifetime, TimeSpan.FromMinutes(9)),

@@ -33,9 +33,9 @@ public sealed class PeerMessageCodecTests
     }
 
     [Fact]
-    public void Group_of_commits_is_one_message()
+    public void Commit_keeps_its_journal_and_a_group_of_release_0_7_is_recognized()
     {
-        var (random, first, second) = (new RandomCommands(9), Guid.AllBitsSet, new Guid($"{2:x32}"));
+        var (random, id) = (new RandomCommands(9), Guid.AllBitsSet);
         var statement = new Statement("SELECT 1", StatementParameters.None);
         JournalStep[] steps =
         [
@@ -43,30 +43,25 @@ public sealed class PeerMessageCodecTests
             new(statement, 1, statement, ContinuesRowid: true),
             new(statement, Digest: null, TransactionContext.Failed with { Counters = new(1, 2) }, ContinuesRowid: false),
         ];
-        var head = new CommitRequest(new(first, 6, ulong.MaxValue), default, steps, new(3, 4), 5, 20) { Lock = first, KeepsLock = true };
-        var member = head with
-        {
-            Context = new(second, 6, 7),
-            Rules = new() { WithoutForeignKeys = true, HidesIds = true },
-            Master = 2,
-            Predecessor = first,
-        };
-        var group = Forward(head) with { Successors = [Forward(member)] };
+        var rules = new TransactionRules { WithoutForeignKeys = true, HidesIds = true };
+        var commit = new CommitRequest(new(id, 6, ulong.MaxValue), rules, steps, new(3, 4), 5, 20) { Lock = id, Master = 2 };
+        var single = Encode([new ForwardedWrite(new(1), 1, 100, 0, new() { Interactive = new(id), Commit = commit })]);
 
-        var copy = (ForwardedWrite)PeerMessageCodec.ReadAll(Encode([group]), _from, _to).Single();
+        // Each commit ends with whether its node keeps the lock, and with its optional predecessor.
+        byte[] group = [52, 2, .. single[2..^2], 1, 0, .. single[2..^2], 1, 1, .. id.ToByteArray()];
+        var copies = PeerMessageCodec
+            .ReadAll([.. single, .. group], _from, _to)
+            .Select(copy => ((ForwardedWrite)copy).Command.Commit!)
+            .ToList();
 
-        Encode([group])[0].Should().Be(52);
-        (copy.Command.Commit! with { Steps = steps }).Should().Be(head);
-        (copy.Successors.Single().Command.Commit! with { Steps = steps }).Should().Be(member);
-        copy.Command.Commit.Steps.Select(Describe).Should().Equal(steps.Select(Describe));
+        single.Should().StartWith([52, 1]).And.EndWith([0, 0]);
+        copies.Select(copy => copy with { Steps = steps }).Should().Equal(commit, commit, commit with { HasSeenUncommitted = true });
+        copies[0].Steps.Select(Describe).Should().Equal(steps.Select(Describe));
         for (var i = 0; i < 2000; i++)
         {
-            var bytes = random.Damage(Encode([group]));
+            var bytes = random.Damage([.. group]);
             CodecTests.OnlyInvalidData(() => PeerMessageCodec.ReadAll(bytes, _from, _to), bytes);
         }
-
-        static ForwardedWrite Forward(CommitRequest commit) =>
-            new(new(1), 1, 100, 0, new() { Interactive = new(commit.Context.Transaction), Commit = commit });
 
         static string Describe(JournalStep step) =>
             $"{step.Statement.Sql} {step.Digest} {step.Logged?.Sql ?? "read"} {step.Logged?.Counters} {step.ContinuesRowid}";
@@ -272,7 +267,7 @@ public sealed class PeerMessageCodecTests
                     random.Text(),
                     Caller(),
                     Bool() ? null : random.Next(1000),
-                    Bool() ? null : new(Uuid(), Term(), random.Next(1000), Bool() ? null : Uuid())
+                    Bool() ? null : new(Uuid(), Term(), random.Next(1000))
                 ),
             },
             24 when Bool() => new LockReply(term, Uuid(), new(Index(), random.Long())) { IsQuestion = Bool(), IsAwaited = Bool() },

@@ -43,7 +43,6 @@ public sealed class OptionTests : IDisposable
         ("--log-tail-bytes", "60000002", "--log-tail-bytes 57.2 MiB"),
         ("--transaction-idle", "4s", "--transaction-idle 4 s"),
         ("--transaction-timeout", "29s", "--transaction-timeout 29 s"),
-        ("--group-commit", "20ms", "--group-commit 20 ms"),
         ("--drain-timeout", "4s", "--drain-timeout 4 s"),
         ("--shutdown-delay", "1s", "--shutdown-delay 1 s"),
         ("--transaction-lifetime", "9m", "--transaction-lifetime 9 min"),

@@ -258,7 +258,6 @@ public sealed class ContinuityTests(ITestOutputHelper output)
             connection.Open();
             if (number % 8 == 1)
             {
-                // A read waits for the groups of this process, and so for their resumption.
                 connection.ExecuteScalar("SELECT max(Id) FROM Saves");
             }
 

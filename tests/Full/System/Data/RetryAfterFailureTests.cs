@@ -15,8 +15,8 @@ using NHibernate.Dialect;
 namespace DistDb.Tests.System.Data;
 
 /// <summary>
-/// A transaction has read rows of its group (ADR 61), and the node cannot confirm them. However it ends, the application keeps its own
-/// exception, and can run the transaction again on the same objects.
+/// A node loses a transaction. However that transaction ends, the application keeps its own exception, and can run the transaction again
+/// on the same objects.
 /// </summary>
 public sealed class RetryAfterFailureTests(SharedNode shared) : IClassFixture<SharedNode>, IDisposable
 {
@@ -96,12 +96,12 @@ public sealed class RetryAfterFailureTests(SharedNode shared) : IClassFixture<Sh
         }
     }
 
-    /// <summary>Marks the insert as tentative. The next call of its transaction rolls it back on the node, and reports the loss.</summary>
+    /// <summary>The call after the insert rolls the transaction back on the node, and reports the loss.</summary>
     private async Task<DistDb.Data.Calls.Answer> FailAsync(Call call, Func<Uri?, Task<DistDb.Data.Calls.Answer>> send)
     {
         if (call.Transaction is null || call.Statements is [{ Sql: Insert }])
         {
-            return await send(null).ConfigureAwait(false) with { IsTentative = true };
+            return await send(null).ConfigureAwait(false);
         }
 
         await shared.Cluster.Master.PostAsync($"/transactions/{call.Transaction}", """{"rollback":true}""").ConfigureAwait(false);

@@ -3,13 +3,13 @@ using DistDb.Data.Calls;
 
 namespace DistDb.Tests.Unit.Data;
 
-/// <summary>A transaction of a group (ADR 61) may have read rows that are never committed. Only its commit reveals that.</summary>
-public sealed class TentativeRollbackTests : ICallTransport, IDisposable
+/// <summary>Applications roll back while they handle another error, so a rollback must not throw.</summary>
+public sealed class FailedRollbackTests : ICallTransport, IDisposable
 {
     private readonly DistDbConnection _connection;
     private NodeFailure? _rollbackFailure = NodeFailure.Of(new("http://a"), new("transaction_lost", 409, "lost"));
 
-    public TentativeRollbackTests()
+    public FailedRollbackTests()
     {
         var cluster = new Cluster([new("http://a")], new(HttpClients.Of(ca: null), token: null, given: []))
         {
@@ -60,14 +60,7 @@ public sealed class TentativeRollbackTests : ICallTransport, IDisposable
     Task<Answer> ICallTransport.CallAsync(Uri server, Call call, CancellationToken cancellation) =>
         call.Kind == CallKind.Rollback && _rollbackFailure is { } failure
             ? Task.FromException<Answer>(failure)
-            : Task.FromResult(
-                new Answer([StatementResult.Nothing], Index: 7)
-                {
-                    Transaction = "1",
-                    Server = server,
-                    IsTentative = true,
-                }
-            );
+            : Task.FromResult(new Answer([StatementResult.Nothing], Index: 7) { Transaction = "1", Server = server });
 
     private DistDbTransaction Begin()
     {

@@ -5,27 +5,28 @@ using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Replication.Writes;
-using DistDb.Node.Transport;
 using DistDb.Tests.Checkers.Linearizability;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Simulator.Workloads;
 
 /// <summary>
-/// Bursts of transactions on one node, which commit in groups (ADR 61). Most append a row with a unique number to a table, so each state of
-/// that table has its own sum. Whatever a client may rely on must be a state that the final table has passed through: the reads of
-/// transactions that have ended without an error, the rows that a constraint error has revealed, and all reads outside of transactions.
-/// A lock holder that reads on another connection must see exactly the state before its own row (ADR 58).
+/// Bursts of transactions on one node, which contend for the write lock (ADR 61). Most append a row with a unique number to a table, so
+/// each state of that table has its own sum. Whatever a client sees must be a state that the final table has passed through, even if its
+/// transaction then fails or rolls back. A lock holder that reads on any node must see exactly the state before its own row (ADR 58).
 /// </summary>
 /// <param name="cluster">The cluster.</param>
 /// <param name="database">The database for its tables.</param>
-internal sealed class GroupWorkload(RandomCluster cluster, string database) : Workload(cluster)
+internal sealed class BurstWorkload(RandomCluster cluster, string database) : Workload(cluster)
 {
     private const string ReadState = "SELECT count(*), ifnull(sum(number), 0), ifnull(max(number), 0) FROM links";
 
     private readonly List<(State State, string Reader)> _seen = [];
     private readonly List<(long Number, Outcome Outcome)> _appended = [];
     private readonly List<long> _conflicting = [];
+
+    // The number of rows whose commit was acknowledged.
+    private int _acknowledged;
 
     /// <summary>What a transaction does after it has read the state.</summary>
     public enum Kind
@@ -60,22 +61,7 @@ internal sealed class GroupWorkload(RandomCluster cluster, string database) : Wo
             "CREATE TABLE referrers(number REFERENCES links DEFERRABLE INITIALLY DEFERRED)",
         ];
 
-    public override IEnumerable<Task> Start(CancellationToken stop)
-    {
-        Cluster.Network.Sending += letter =>
-        {
-            if (
-                letter.Message is ForwardedWrite { Command.Commit.KeepsLock: var keepsLock } group
-                && (keepsLock || group.Successors.Count > 0)
-            )
-            {
-                Cluster.Count(
-                    $"group: {(group.Successors.Count > 0 ? "several commits" : "one commit")}{(keepsLock ? ", open member" : "")}"
-                );
-            }
-        };
-        return [RepeatAsync(BurstAsync, 0.6, stop)];
-    }
+    public override IEnumerable<Task> Start(CancellationToken stop) => [RepeatAsync(BurstAsync, 0.6, stop)];
 
     public override async Task CheckAsync()
     {
@@ -98,7 +84,7 @@ internal sealed class GroupWorkload(RandomCluster cluster, string database) : Wo
         _conflicting.ForEach(number => Require(numbers.Contains(number), $"A constraint error came from the lost row {number}."));
     }
 
-    /// <summary>Runs a transaction, and records what its client may rely on.</summary>
+    /// <summary>Runs a transaction, and records what its client has seen.</summary>
     /// <returns>Null if the process was killed. A rollback that has succeeded counts as done.</returns>
     public async Task<WriteResult?> RunAsync(SimulatedProcess process, Member member)
     {
@@ -107,23 +93,28 @@ internal sealed class GroupWorkload(RandomCluster cluster, string database) : Wo
         {
             Database = database,
             Client = ClientAddress.Application,
-            Token = member.Token,
             Mode = TransactionMode.Immediate,
         };
-        State? seen = null;
+        var acknowledged = _acknowledged;
         var result = await process.RequestAsync(async node =>
         {
             using var transaction = node.Transactions.Open(options, out var refusal);
             return (refusal ?? await transaction!.BeginAsync(Cluster.RequestTimeout, default)) is { } failure
                 ? new WriteResult.NotDone(failure)
-                : await RunAsync(node, transaction!, member, number, state => seen = state);
+                : await RunAsync(node, transaction!, member, number, OnRead);
         });
         var error = (result as WriteResult.NotDone)?.Failure;
-        Cluster.Judge(process, $"{member.Kind} {number}", error, [.. TransactionErrors, FailureCode.IdReused, FailureCode.Unauthorized]);
+        Cluster.Judge(process, $"{member.Kind} {number}", error, [.. TransactionErrors, FailureCode.IdReused]);
         Require(error != TransactionJournal.Irreproducible, $"The transaction {number} has seen other data than the leader.");
-        _seen.AddRange(result is WriteResult.Done && seen is { } state ? [(state, $"The transaction {number} ({member.Kind})")] : []);
         _appended.Add((number, member.Kind is Kind.Read or Kind.RollBack ? Outcome.NotDone : OutcomeOf(result)));
+        _acknowledged += _appended[^1].Outcome == Outcome.Done ? 1 : 0;
         return result;
+
+        void OnRead(State state)
+        {
+            Require(state.Count >= acknowledged, $"The transaction {number} has missed a commit that was acknowledged before it began.");
+            _seen.Add((state, $"The transaction {number} ({member.Kind})"));
+        }
     }
 
     /// <summary>Reads the state outside of a transaction.</summary>
@@ -140,6 +131,7 @@ internal sealed class GroupWorkload(RandomCluster cluster, string database) : Wo
     {
         var number = Cluster.NextNumber();
         _appended.Add((number, OutcomeOf(await Cluster.WriteAsync(process, RandomCluster.Write(database, AppendSql(number, null))))));
+        _acknowledged += _appended[^1].Outcome == Outcome.Done ? 1 : 0;
     }
 
     private static string AppendSql(long number, long? seenSum) =>
@@ -163,8 +155,8 @@ internal sealed class GroupWorkload(RandomCluster cluster, string database) : Wo
             {
                 Key = Random.Pick(
                     null,
-                    $"group-{Cluster.NextNumber()}",
-                    $"group-{Cluster.NextNumber()}",
+                    $"burst-{Cluster.NextNumber()}",
+                    $"burst-{Cluster.NextNumber()}",
                     Random.Next(8) == 0 ? "used" : null
                 ),
                 BeforeEnd = () => Random.Pick(() => Cluster.PauseAsync(Random.Pick(0, 0, 0.01, 0.2)), () => ReadAsync(process))(),
@@ -175,14 +167,10 @@ internal sealed class GroupWorkload(RandomCluster cluster, string database) : Wo
         ]);
     }
 
-    /// <summary>Reads the state as another connection of a lock holder. Without groups, that may use any node.</summary>
+    /// <summary>Reads the state as another connection of a lock holder, on any node.</summary>
     private async Task<StepOutcome> ReadElsewhereAsync(ClusterNode own)
     {
-        var hasGroups = Cluster.Settings.Replication.Transactions.GroupCommit > TimeSpan.Zero;
-        var other =
-            hasGroups ? null
-            : Random.Pick(Cluster.Members) is { Node: not null, Process: var process } ? process
-            : null;
+        var other = Random.Pick(Cluster.Members) is { Node: not null, Process: var process } ? process : null;
 
         // A node that is frozen or cut off keeps this client waiting, and the client rightly keeps its lock meanwhile.
         var isElsewhere = other is not null && other.Node != own;
@@ -210,13 +198,13 @@ internal sealed class GroupWorkload(RandomCluster cluster, string database) : Wo
             Kind.AppendAfterOtherRead => await ReadElsewhereAsync(node),
             _ => await ExecuteAsync(ReadState),
         };
-        await member.AfterRead();
         var row = step.Result?.Rows!.Rows[0];
         if (row is not null)
         {
             onRead(new(row[0].Integer, row[1].Integer));
         }
 
+        await member.AfterRead();
         if (member.Kind == Kind.Duplicate && row?[2].Integer is > 0 and var highest)
         {
             step = await ExecuteAsync(AppendSql(highest, null));
@@ -246,9 +234,7 @@ internal sealed class GroupWorkload(RandomCluster cluster, string database) : Wo
         }
 
         await member.BeforeEnd();
-        return member.Kind != Kind.RollBack ? await transaction.CommitAsync(member.Key, limit, default)
-            : await transaction.RollBackAsync(limit, default) is { } lost ? new WriteResult.NotDone(lost)
-            : new WriteResult.Done(default, []);
+        return member.Kind == Kind.RollBack ? new WriteResult.Done(default, []) : await transaction.CommitAsync(member.Key, limit, default);
 
         Task<StepOutcome> ExecuteAsync(string sql) => transaction.RunAsync(RandomCluster.Sql(sql), limit, default);
     }
@@ -258,9 +244,6 @@ internal sealed class GroupWorkload(RandomCluster cluster, string database) : Wo
     {
         /// <summary>The idempotency key of its commit, or null.</summary>
         public string? Key { get; init; }
-
-        /// <summary>Its client's token, or null.</summary>
-        public StoredToken? Token { get; init; }
 
         /// <summary>What its client does after it has read the state.</summary>
         public Func<Task> AfterRead { get; init; } = () => Task.CompletedTask;
