@@ -114,6 +114,9 @@ internal enum FailureCode : byte
 
     /// <summary>The request names another cluster than this node's, and had no effect. Nodes never send this to each other.</summary>
     WrongCluster = 36,
+
+    /// <summary>An earlier attempt of the write was committed, but its result is not stored. Nodes never send this to each other.</summary>
+    ResultGone = 37,
 }
 
 /// <summary>A failed request, with the information for the client.</summary>

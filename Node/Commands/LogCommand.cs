@@ -42,8 +42,14 @@ internal sealed record WriteBatch(long TimeMs, ulong Seed, IReadOnlyList<LoggedW
     /// </summary>
     public long ChangesBytesMax { get; init; }
 
-    /// <summary>The bytes of idempotency keys that each database keeps, if the leader's disk is small; null for the usual limit.</summary>
+    /// <summary>The bytes of stored results that each database keeps, if the leader's disk is small; null for the usual limit.</summary>
     public long? RememberedBytesMax { get; init; }
+
+    /// <summary>
+    /// The time since which the leader has seen the log's time advance without a jump, in milliseconds since 1970 UTC. Stored from
+    /// <see cref="ProtocolVersion.LastingKeys"/> on.
+    /// </summary>
+    public long SteadySinceMs { get; init; }
 
     /// <summary>The lanes that it needs. By default, only that of its writes.</summary>
     public EntryScope Scope

@@ -802,6 +802,11 @@ internal static class LogCommandCodec
             writer.WriteSigned(batch.Protocol);
         }
 
+        if (batch.Protocol >= ProtocolVersion.LastingKeys)
+        {
+            writer.WriteSigned(batch.SteadySinceMs);
+        }
+
         if (batch.RememberedBytesMax is { } rememberedBytesMax)
         {
             writer.WriteSigned(rememberedBytesMax);
@@ -876,6 +881,7 @@ internal static class LogCommandCodec
         }
 
         var protocol = (parts & BatchProtocol) != 0 ? ReadProtocol(ref reader) : ProtocolVersion.Unmarked;
+        var steadySinceMs = protocol >= ProtocolVersion.LastingKeys ? reader.ReadSigned() : 0;
         long? rememberedBytesMax = (parts & BatchRemembered) != 0 ? reader.ReadSigned() : null;
         var hasHistory = (parts & BatchHistory) != 0;
         if (isForHistory && !hasHistory)
@@ -903,6 +909,7 @@ internal static class LogCommandCodec
             History = history,
             ChangesBytesMax = changesBytesMax,
             RememberedBytesMax = rememberedBytesMax,
+            SteadySinceMs = steadySinceMs,
             Protocol = protocol,
         };
     }

@@ -21,6 +21,9 @@ internal static class ProtocolVersion
     /// <summary>The version of release 0.7.</summary>
     public const int Release07 = 20;
 
+    /// <summary>The version of release 0.8.</summary>
+    public const int Release08 = 21;
+
     /// <summary>The oldest version whose log entries and data this node can work with.</summary>
     public const int Oldest = Release05;
 
@@ -30,7 +33,7 @@ internal static class ProtocolVersion
     public const int OldestPeer = Release07;
 
     /// <summary>The version of this node.</summary>
-    public const int Current = Release07;
+    public const int Current = Release08;
 
     /// <summary>
     /// Gate: FTS5 tables with <c>contentless_delete</c> forget their pending rows at each commit. Before, what they stored
@@ -58,6 +61,15 @@ internal static class ProtocolVersion
 
     /// <summary>Gate: the master adds the checksums to a file before it stages that file for a restore or import.</summary>
     public const int PageChecksums = Release07;
+
+    /// <summary>
+    /// Gate: neither a size limit nor a jump of the clocks deletes an idempotency key. Batches contain
+    /// <see cref="WriteBatch.SteadySinceMs"/> for that purpose.
+    /// </summary>
+    public const int LastingKeys = Release08;
+
+    /// <summary>Gate: a staged backup contains its idempotency keys. An older node would stop if its own file had one of them.</summary>
+    public const int RestoredKeys = Release08;
 }
 
 /// <summary>

@@ -20,12 +20,12 @@ internal sealed record DatabaseOptions
     public static readonly TimeSpan RequestRetention = TimeSpan.FromHours(24);
 
     /// <summary>
-    /// Maximum number of idempotency keys in a database; the oldest are forgotten first. A million is a dozen such writes per second for a
-    /// day. Not configurable, like their retention.
+    /// Maximum number of idempotency keys in a database before <see cref="Commands.ProtocolVersion.LastingKeys"/>; the oldest are forgotten
+    /// first.
     /// </summary>
     public const long RememberedCountMax = 1_000_000;
 
-    /// <summary>Maximum bytes of idempotency keys and their results in a database; see <see cref="RememberedCountMax"/>.</summary>
+    /// <summary>Maximum bytes of the results of idempotency keys in a database. Not configurable, like their retention.</summary>
     public const long RememberedTotalBytesMax = 256 * 1024 * 1024;
 
     /// <summary>

@@ -6,6 +6,9 @@ internal static class InternalSchema
     /// <summary>The prefix of their names. Not case sensitive.</summary>
     public const string Prefix = "_distdb_";
 
+    /// <summary>The table of idempotency keys.</summary>
+    public const string Requests = Prefix + "requests";
+
     /// <summary>The size of a row in <c>_distdb_requests</c>.</summary>
     public const string RequestBytes = "length(CAST(key AS BLOB)) + length(results)";
 

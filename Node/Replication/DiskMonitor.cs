@@ -60,8 +60,11 @@ internal sealed partial class DiskMonitor(
     /// <summary>The history rows that fit into an eighth of the disk. They are limited because no client can delete them.</summary>
     public int HistoryRowsMax => (int)Math.Clamp(disk.CapacityBytes / 8 / QueryHistory.QueryLengthMax, 1, int.MaxValue);
 
-    /// <summary>The limit for each database's idempotency keys, which no client can delete: 1/16 of a small disk, else null.</summary>
-    public long? RememberedBytesMax => disk.CapacityBytes / 16 is var bytes and < DatabaseOptions.RememberedTotalBytesMax ? bytes : null;
+    /// <summary>The limit for each database's idempotency keys, which no client can delete.</summary>
+    public long KeyBytesMax => disk.CapacityBytes / 16;
+
+    /// <summary>The limit for the results of those keys on a small disk; otherwise null.</summary>
+    public long? RememberedBytesMax => KeyBytesMax is var bytes and < DatabaseOptions.RememberedTotalBytesMax ? bytes : null;
 
     /// <inheritdoc cref="DiskAccount.Scale"/>
     public long Scale(long bytes) => disk.Scale(bytes);

@@ -16,9 +16,9 @@ namespace DistDb.Node.Storage;
 internal readonly record struct LogHeader(long Generation, long Salt, long Start, long End)
 {
     /// <summary>The format of a log whose cluster has changed to this release's protocol, which the previous release must refuse.</summary>
-    public const long NewestFormat = ChecksumFormat;
+    public const long NewestFormat = 11;
 
-    /// <summary>The format of a new log. Usually the previous release can read it, but this release has no way back.</summary>
+    /// <summary>The format of a new log, which the previous release can read.</summary>
     public const long CompatibleFormat = ChecksumFormat;
 
     /// <summary>The first format of a node whose databases have checksums. DistDb 0.6 would write pages without updating them.</summary>

@@ -228,12 +228,14 @@ internal static class SendDummyTool
 
         private async Task InsertSomeAsync(CancellationToken cancellation)
         {
+            // Numbered ids need no room for each write, so the length of a run is not limited.
+            var session = Guid.NewGuid();
             for (int i; (i = Interlocked.Increment(ref _next) - 1) < count; )
             {
                 var username = $"{prefix}-{_id}-{i}";
                 var insert = NodeRequest.Exec(InsertSql, SqlValue.From(username), SqlValue.From($"{username}@example.org")) with
                 {
-                    Id = $"{_id}-{i}",
+                    Id = new NumberedId(session, i + 1L).ToString(),
                 };
                 try
                 {

@@ -51,7 +51,12 @@ public sealed class OutboxTests
     [InlineData(true, true, 0)]
     public async Task A_repetition_is_recognized_even_if_its_id_has_expired(bool expires, bool crashes, int conflictCount)
     {
-        await using var cluster = await ScenarioCluster.StartAsync();
+        // Only the protocol of an earlier release lets a jump of the clocks expire the id.
+        var options = ScenarioCluster.Options with
+        {
+            Maintenance = ScenarioCluster.Options.Maintenance with { PostponesUpgrade = expires },
+        };
+        await using var cluster = await ScenarioCluster.StartAsync(_ => options);
         var sql = $"INSERT INTO w(token) VALUES ('once'){(crashes ? "" : " RETURNING token")}";
         var deafness = cluster.Network.Drop(letter => letter.To == 2);
         var first = WriteAsync(cluster, sql, timeout: crashes ? ScenarioCluster.Options.RequestTimeout : _timeout, id: "pay");

@@ -46,8 +46,7 @@ internal sealed class Nemesis
             ("slow processor", Do(machine => machine.Process?.Runtime.SliceTimeMax = DrawTime(5, 50))),
             ("full disk", Do(machine => machine.Disk.Fill(cluster.Settings.DiskBytes / Random.Pick(8, 16, 40, 1000) ?? 0))),
             ("bugs in statements", Do(_ => cluster.Voters.ToList().ForEach(machine => machine.Clock.Reading = ThrowSometimes))),
-            // After a jump of 24 hours, the cluster would forget its idempotency keys.
-            ("wrong clock", Do(machine => machine.Clock.Offset = Note(TimeSpan.FromMinutes(Random.Next(-120, 120))))),
+            ("wrong clock", Do(SetWrongClock)),
         ];
 
         // With all kinds in each run, the nodes would rarely be healthy enough for the rare ones to matter.
@@ -273,6 +272,18 @@ internal sealed class Nemesis
     {
         machine.Disk.Hangs = false;
         return _cluster.StartAsync(machine);
+    }
+
+    /// <summary>Sometimes all clocks jump further than idempotency keys are kept, as with a wrong time server.</summary>
+    private void SetWrongClock(SimulatedMachine machine)
+    {
+        var minutes = Random.Next(-120, 120);
+        var (offset, isShared) = minutes % 3 == 0 ? (TimeSpan.FromDays(2), true) : (TimeSpan.FromMinutes(minutes), false);
+        machine.Clock.Offset = Note(offset);
+        foreach (var other in _cluster.Members.Where(_ => isShared))
+        {
+            other.Clock.Offset = offset;
+        }
     }
 
     private void LoseMessages(SimulatedMachine machine)

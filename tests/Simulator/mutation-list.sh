@@ -43,8 +43,10 @@ mutate lease-of-removed-node 3 Raft/LeaseHolders.cs 'now < holder.HeldUntil' \
   '@ && (!BUG || progress.GetValueOrDefault(id) is { RemovedAt: null })'
 mutate lease-pauses-in-sleep 0 $lease 'runtime.Uptime < grant' '(BUG ? runtime.Time.GetElapsedTime(0) : runtime.Uptime) < grant'
 
-# Broken rules of numbered ids.
-mutate outdated-number-executed 0 Database/Writes/IdempotencyStore.cs 'number > last ? null' '(BUG && number < last) || @'
+# Broken rules of ids.
+mutate outdated-number-executed 0 Database/Writes/IdempotencyStore.cs 'number > last ||' '(BUG && number < last) || @'
+mutate jump-expires-ids - Replication/Writes/EntryClock.cs 'Math.Abs(nextMs - tickMs - _steadyOffsetMs)' '!BUG && @'
+mutate lag-of-ids-not-stored - Database/Writes/IdempotencyStore.cs 'if (clock.HasNewLag' '@ && !BUG'
 
 # Broken rules of the journal and the commit.
 transactions=Replication/Transactions

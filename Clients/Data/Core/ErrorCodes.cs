@@ -11,6 +11,7 @@ internal static class ErrorCodes
     public const string DiskFull = "disk_full";
     public const string Forbidden = "forbidden";
     public const string IdReused = "id_reused";
+    public const string ResultGone = "result_gone";
     public const string Internal = "internal";
     public const string Moved = "moved";
     public const string Moving = "moving";

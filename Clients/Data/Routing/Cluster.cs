@@ -385,7 +385,7 @@ internal sealed class Cluster
                 || failure.Code is ErrorCodes.Timeout or ErrorCodes.Busy or ErrorCodes.TransactionLost or ErrorCodes.TransactionTimeout
             );
         var (message, inner) = (failure.Message, failure.InnerException);
-        if (outcome == DistDbOutcome.Unknown && failure.Code != ErrorCodes.OutcomeUnknown)
+        if (outcome == DistDbOutcome.Unknown && failure.Code is not (ErrorCodes.OutcomeUnknown or ErrorCodes.ResultGone))
         {
             // A refusal says that nothing was done, which is true only for its own attempt.
             var isRefusal = !failure.MayHaveBeenExecuted && (failure.Status != 0 || failure.Code == ErrorCodes.NotMaster);

@@ -85,7 +85,7 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
         new(server, error.Code, error.Detail)
         {
             // After an internal error, it is unknown what had been executed.
-            MayHaveBeenExecuted = error.Code is ErrorCodes.OutcomeUnknown or ErrorCodes.Internal,
+            MayHaveBeenExecuted = error.Code is ErrorCodes.OutcomeUnknown or ErrorCodes.Internal or ErrorCodes.ResultGone,
             Status = error.Status,
             Error = error,
         };

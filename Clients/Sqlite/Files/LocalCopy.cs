@@ -29,7 +29,8 @@ internal sealed class LocalCopy : IDisposable
             var path = Path.Combine(copy._folder.FullName, "copy.db");
             database.Download(path);
             copy.Database = LocalDatabase.Open(path);
-            copy.Database.Run($"PRAGMA synchronous = OFF; DROP TABLE _distdb_backup; DROP VIEW IF EXISTS {ImportRecord.View}");
+            copy.Database.Run("PRAGMA synchronous = OFF; DROP TABLE _distdb_backup; DROP TABLE IF EXISTS _distdb_requests");
+            copy.Database.Run($"DROP VIEW IF EXISTS {ImportRecord.View}");
             return copy;
         }
         catch (Exception e) when (e is DistDbException or IOException or UnauthorizedAccessException)

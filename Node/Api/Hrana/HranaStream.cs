@@ -1020,7 +1020,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         };
         return result switch
         {
-            // An earlier attempt has committed the same statements as an interactive transaction, whose results are not stored.
+            // An earlier attempt has committed the same statements, but their results were forgotten, or it was an interactive transaction.
             WriteResult.Done { Results: var results } when results.Count < write.Statements.Count => new WriteResult.NotDone(
                 _committedEarlier
             ),

@@ -36,6 +36,7 @@ internal static class Problem
             FailureCode.NoQuorum => (ErrorCodes.NoQuorum, StatusCodes.Status503ServiceUnavailable, "No majority available"),
             FailureCode.OutcomeUnknown => (ErrorCodes.OutcomeUnknown, StatusCodes.Status504GatewayTimeout, "Outcome unknown"),
             FailureCode.IdReused => (ErrorCodes.IdReused, StatusCodes.Status409Conflict, "The id was used for another write"),
+            FailureCode.ResultGone => (ErrorCodes.ResultGone, StatusCodes.Status410Gone, "The write was committed, but its result is gone"),
             FailureCode.Conflict => (ErrorCodes.Conflict, StatusCodes.Status409Conflict, "Conflict with the current state"),
             FailureCode.NoSuchNode => ("no_such_node", StatusCodes.Status404NotFound, "Node not found"),
             FailureCode.Repairing => (ErrorCodes.Repairing, StatusCodes.Status503ServiceUnavailable, "This node is being repaired"),

@@ -95,7 +95,7 @@ internal sealed class WriteRequests(
 
             // Its client is answered now, so it belongs to the database that has the name now.
             var creation = authority.CreationOf(write.Target ?? DatabaseName.Main.Value);
-            var pending = writes.QueueAsync(write with { AsOf = creation }, timeout);
+            var pending = RequireResultsAsync(write, writes.QueueAsync(write with { AsOf = creation }, timeout));
             var added = queued.Add(request.Id ?? Guid.NewGuid().ToString("N"), request, pending, creation, write.TokenId);
             if (write.Operation is not null)
             {
@@ -106,7 +106,8 @@ internal sealed class WriteRequests(
             return new QueryOutcome.Queued(added);
         }
 
-        var result = await (
+        var result = await RequireResultsAsync(
+            write,
             request.IsOffline && write.Operation is null
                 ? offline.Writer.WriteAsync(write, timeout, memory)
                 : writes.WriteAsync(write, timeout, memory, cancellation)
@@ -117,4 +118,16 @@ internal sealed class WriteRequests(
             ? QueryOutcome.Fail(failure with { Detail = $"{failure.Detail} {OfflineAdvice}" })
             : new QueryOutcome.Ended(result);
     }
+
+    /// <summary>Reports an error for a retry whose results are not stored. An empty result would look like a write without effect.</summary>
+    private static async Task<WriteResult> RequireResultsAsync(WriteCommand write, Task<WriteResult> running) =>
+        await running is var result && result is WriteResult.Done { Results: [] } && write.Statements.Count > 0
+            ? new WriteResult.NotDone(
+                new(
+                    FailureCode.ResultGone,
+                    $"The write with the id \"{write.IdempotencyKey}\" was committed by an earlier request, but its result is not stored. "
+                        + "It was not executed again. Do not send it with a new id; query the database for the values that you need."
+                )
+            )
+            : result;
 }

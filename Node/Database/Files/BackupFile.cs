@@ -9,7 +9,7 @@ namespace DistDb.Node.Database.Files;
 
 /// <summary>
 /// A copy of a database for backups: a plain SQLite file without free pages and internal tables, except for one table that describes the
-/// backup. <see cref="ImportedFile"/> restores it.
+/// backup, and one with its idempotency keys. <see cref="ImportedFile"/> restores it.
 /// </summary>
 internal static class BackupFile
 {
@@ -45,7 +45,7 @@ internal static class BackupFile
                 // The change feed can be large, and its pages are left out of the backup anyway.
                 PlainSqlite.Run(connection, "PRAGMA secure_delete = FAST");
                 PlainSqlite.Run(connection, "BEGIN");
-                DatabaseFile.DropInternals(connection);
+                DatabaseFile.DropInternals(connection, keepsKeys: true);
                 Store(connection, description);
                 PlainSqlite.Run(connection, "COMMIT");
                 isCompacted = CompactCopy.TryWrite(connection, path, hasChecksums: false, mayKeepPages: true, cancellation);

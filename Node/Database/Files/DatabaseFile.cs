@@ -253,13 +253,26 @@ internal static class DatabaseFile
         );
 
     /// <summary>Drops the cluster's internal tables.</summary>
-    internal static void DropInternals(SqliteConnection connection)
+    /// <param name="keepsKeys">Whether the idempotency keys stay, if there are any, in the form that they have in a backup.</param>
+    internal static void DropInternals(SqliteConnection connection, bool keepsKeys = false)
     {
-        foreach (var table in InternalTables(connection, "main"))
+        var tables = InternalTables(connection, "main").ToList();
+        if (keepsKeys && HasKeys(connection))
+        {
+            tables.Remove(InternalSchema.Requests);
+            PlainSqlite.Run(connection, IdempotencyStore.KeepForBackup);
+        }
+
+        foreach (var table in tables)
         {
             PlainSqlite.Run(connection, $"DROP TABLE {SqlName.Quote(table)}");
         }
     }
+
+    /// <summary>Whether a file contains idempotency keys.</summary>
+    internal static bool HasKeys(SqliteConnection connection) =>
+        InternalTables(connection, "main").Contains(InternalSchema.Requests)
+        && PlainSqlite.Texts(connection, $"SELECT '' FROM {InternalSchema.Requests} WHERE key <> '' LIMIT 1").Count > 0;
 
     private static unsafe int CopyPages(Sqlite3 sqlite, nint source, nint target, CancellationToken cancellationToken)
     {

@@ -77,9 +77,28 @@ internal sealed class ImportedFile
         SqliteExtensions extensions,
         List<string> warnings,
         CancellationToken cancellationToken
-    ) =>
-        RefusalOfFormat(path, warnings, cancellationToken)
-        ?? new ImportedFile(path, extensions, warnings).Check(foreignKeys, cancellationToken);
+    )
+    {
+        var keys = KeysOf(path);
+        try
+        {
+            var refusal = RefusalOfFormat(path, warnings, cancellationToken)
+                ?? new ImportedFile(path, extensions, warnings).Check(foreignKeys, cancellationToken);
+            if (refusal is null && File.Exists(keys))
+            {
+                KeyTable.Copy(keys, path);
+            }
+
+            return refusal;
+        }
+        finally
+        {
+            DatabaseFile.Delete(keys);
+        }
+    }
+
+    /// <summary>The file in which the idempotency keys wait during the checks, which allow no internal table.</summary>
+    private static string KeysOf(string path) => path + ".ids";
 
     private Failure? Check(bool foreignKeys, CancellationToken cancellationToken)
     {
@@ -110,7 +129,13 @@ internal sealed class ImportedFile
                     return RefuseIrregular(irregular);
                 }
 
-                // The file may be a copy of a node's file, or a backup.
+                // The file may be a copy of a node's file, or a backup. A retry must not repeat a write that it contains.
+                if (DatabaseFile.HasKeys(connection))
+                {
+                    KeyTable.Copy(_path, KeysOf(_path));
+                    KeyTable.Change(KeysOf(_path), keys => DatabaseFile.DropInternals(keys, keepsKeys: true));
+                }
+
                 DatabaseFile.DropInternals(connection);
                 VectorImport.DropGraphs(connection, vectorIndexes);
 

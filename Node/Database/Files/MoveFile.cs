@@ -6,7 +6,7 @@ using Microsoft.Data.Sqlite;
 namespace DistDb.Node.Database.Files;
 
 /// <summary>
-/// The copy of a database that moves to another cluster (ADR 48): a <see cref="BackupFile"/> that also has the idempotency keys, and a
+/// The copy of a database that moves to another cluster (ADR 48): a <see cref="BackupFile"/> whose idempotency keys have results, and a
 /// table with one blob. That is the version of its format, the <see cref="Arrival"/>, and the digests of the content at the source.
 /// </summary>
 /// <param name="Backup">Describes the backup.</param>
@@ -15,7 +15,7 @@ namespace DistDb.Node.Database.Files;
 internal sealed record MoveFile(BackupDescription Backup, Arrival Arrival, IReadOnlyList<string> Digests)
 {
     private const string Table = InternalSchema.Prefix + "move";
-    private const string Keys = InternalSchema.Prefix + "requests";
+    private const string Keys = InternalSchema.Requests;
     private const byte Version = 1;
 
     /// <summary>Creates the file from a page-by-page copy, which is deleted.</summary>
@@ -30,11 +30,11 @@ internal sealed record MoveFile(BackupDescription Backup, Arrival Arrival, IRead
         writer.WriteTexts(Digests);
 
         var keys = path + ".keys";
-        CopyKeys(copy, keys);
+        KeyTable.Copy(copy, keys);
         BackupFile.Write(copy, path, Backup, extensions);
-        CopyKeys(keys, path);
+        KeyTable.Copy(keys, path);
         DatabaseFile.Delete(keys);
-        Change(path, connection =>
+        KeyTable.Change(path, connection =>
         {
             PlainSqlite.Run(connection, $"CREATE TABLE {Table}(content BLOB NOT NULL)");
             using var insert = connection.CreateCommand();
@@ -68,24 +68,16 @@ internal sealed record MoveFile(BackupDescription Backup, Arrival Arrival, IRead
         }
 
         var keys = path + ".keys";
-        CopyKeys(path, keys);
+        KeyTable.Copy(path, keys);
         if (ImportedFile.Prepare(path, file.Backup.ForeignKeys, extensions, warnings, cancellationToken) is { } refusal)
         {
             return (null, refusal);
         }
 
-        CopyKeys(keys, path);
+        KeyTable.Copy(keys, path);
         DatabaseFile.Delete(keys);
         return (file, null);
     }
-
-    /// <summary>
-    /// Assigns the idempotency keys in a draft to the entry that loads the draft. Their original entries are in another cluster's log, and
-    /// a client that repeats a write waits for the index that it receives.
-    /// </summary>
-    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public static void RenumberKeys(string draft, long index) =>
-        Change(draft, connection => PlainSqlite.Run(connection, FormattableString.Invariant($"UPDATE {Keys} SET entry_index = {index}")));
 
     /// <summary>
     /// Returns null for any other file, and for a file with a stored result that would stop the node that reads it later.
@@ -127,30 +119,4 @@ internal sealed record MoveFile(BackupDescription Backup, Arrival Arrival, IRead
         Backup.Database == name
         && Arrival.Queries.All(query => query.Database == name)
         && Arrival.Tokens.All(token => token.Creation is { Databases: [var only], Role: < TokenRole.Admin } && only == name);
-
-    /// <summary>Copies the keys to a file without any. Their entry becomes 0.</summary>
-    private static void CopyKeys(string source, string target) => Change(target, connection =>
-        {
-            PlainSqlite.Run(connection, InternalSchema.CreateRequests);
-            PlainSqlite.Attach(connection, source, "source");
-            PlainSqlite.Run(connection, $"INSERT INTO main.{Keys} SELECT key, fingerprint, 0, time_ms, results FROM source.{Keys}");
-        });
-
-    private static void Change(string path, Action<SqliteConnection> change)
-    {
-        try
-        {
-            using var connection = PlainSqlite.Open(path);
-            PlainSqlite.Run(connection, "PRAGMA synchronous = OFF");
-            change(connection);
-        }
-        catch (SqliteException e)
-        {
-            throw new StorageFailedException(
-                $"The copy {path} of a database that is being moved could not be written: {e.Message} Check the free disk space.",
-                e.SqliteExtendedErrorCode,
-                e.Message
-            );
-        }
-    }
 }

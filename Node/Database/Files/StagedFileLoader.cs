@@ -73,11 +73,9 @@ internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList lis
         }
 
         DatabaseFile.CopyInternals(load.IsOfLost ? null : databases.PathOf(load.Name), draft);
-        if (load.Arrival is not null)
-        {
-            MoveFile.RenumberKeys(draft, entry.Index);
-        }
 
+        // The keys of a move keep their times, which the two clusters compare.
+        KeyTable.Renumber(draft, entry.Index, load.Arrival is null ? entry.TimeMs : long.MaxValue);
         CompleteDraft(draft, load.Name, entry);
         databases.ReplaceAndLease(load.Name, draft).Dispose();
     }

@@ -205,7 +205,10 @@ internal sealed class DatabaseReader : IDisposable
     public OldestRecords ReadOldest()
     {
         using var read = _connection.CreateInternal(
-            "SELECT (SELECT time_ms FROM _distdb_changes ORDER BY id LIMIT 1), (SELECT min(time_ms) FROM _distdb_requests)"
+            $"""
+            SELECT (SELECT time_ms FROM _distdb_changes ORDER BY id LIMIT 1),
+                (SELECT min(time_ms) FROM _distdb_requests) + {Writes.IdempotencyStore.Lag}
+            """
         );
         _ = read.Step();
         return new(read.IsNull(0) ? null : read.Integer(0), read.IsNull(1) ? null : read.Integer(1));

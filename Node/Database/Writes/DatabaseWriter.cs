@@ -837,7 +837,7 @@ internal sealed class DatabaseWriter : IDisposable
 
     /// <summary>
     /// After a reset of the log's time, updates the time of the records that are now in the future. Otherwise they would not expire, and a
-    /// full store of idempotency keys would delete the newest keys first.
+    /// full store of idempotency keys would forget the newest results first.
     /// </summary>
     private void MoveRecordsBack(long timeMs)
     {

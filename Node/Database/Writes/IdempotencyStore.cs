@@ -9,12 +9,14 @@ namespace DistDb.Node.Database.Writes;
 
 /// <summary>
 /// Stores the results of writes with an idempotency key, so that a client can repeat a write without executing it twice. It is part of the
-/// database: a key and its effects are committed together, on every replica. The oldest keys are deleted, depending on their age, number
-/// and size. A restore keeps the keys, but deletes their results.
+/// database: a key and its effects are committed together, on every replica. A key is deleted only when it has expired (ADR 3). At the size
+/// limit, the oldest results are forgotten, and the leader refuses keys for which there is no room.
 /// </summary>
 /// <remarks>
 /// All <see cref="NumberedId"/>s of a session share one row, which describes the last write. Its number follows the hash in the column
 /// <c>fingerprint</c>, as 8 bytes in little-endian order.
+/// <para>The row with the empty key, which no client can use, contains the <see cref="KeyClock"/>. A table of its own would change the
+/// schema of every file, on which the previous release depends.</para>
 /// </remarks>
 internal sealed class IdempotencyStore(
     Connection connection,
@@ -22,15 +24,46 @@ internal sealed class IdempotencyStore(
     long bytesMax = DatabaseOptions.RememberedTotalBytesMax
 ) : IDisposable
 {
+    /// <summary>The value of <see cref="KeyClock.LagMs"/>, which converts the time of a key to the log's time.</summary>
+    public const string Lag = "ifnull((SELECT fingerprint FROM _distdb_requests WHERE key = ''), 0)";
+
+    /// <summary>
+    /// Prepares the keys for a backup. Their results are forgotten, because they can contain values that the user has deleted since. Their
+    /// times become those of the log, so that they can be merged with the keys of another file.
+    /// </summary>
+    public const string KeepForBackup = $"""
+        DROP INDEX IF EXISTS _distdb_requests_by_time;
+        UPDATE _distdb_requests SET time_ms = time_ms + {Lag}, entry_index = 0, results = iif(length(results) > 0, {NoResults}, x'')
+        WHERE key <> '';
+        DELETE FROM _distdb_requests WHERE key = ''
+        """;
+
     /// <summary>
     /// Copies the keys of a database that is being replaced, attached as <c>source</c>, without their results. The new content may or may
-    /// not contain the effect of such a write, so a retry must neither report the old success nor be executed.
+    /// not contain the effect of such a write, so a retry must neither report the old success nor be executed. A later write of the same
+    /// session in the new content takes precedence.
     /// </summary>
     public const string CopyWithoutResults = $"""
-        INSERT INTO main._distdb_requests SELECT key, fingerprint, entry_index, time_ms, x'' FROM source._distdb_requests;
+        INSERT INTO main._distdb_requests
+        SELECT key, fingerprint, entry_index, time_ms + ifnull((SELECT fingerprint FROM source._distdb_requests WHERE key = ''), 0), x''
+        FROM source._distdb_requests WHERE key <> ''
+        ON CONFLICT DO UPDATE SET (fingerprint, entry_index, time_ms, results) = (excluded.fingerprint, excluded.entry_index,
+            excluded.time_ms, x'') WHERE excluded.time_ms >= time_ms;
         UPDATE main._distdb_request_totals
-        SET (count, bytes) = (SELECT count(*), ifnull(sum({InternalSchema.RequestBytes}), 0) FROM main._distdb_requests)
+        SET (count, bytes) = (SELECT count(*), ifnull(sum({InternalSchema.RequestBytes}), 0) FROM main._distdb_requests WHERE key <> '')
         """;
+
+    /// <summary>The results of a committed write that were forgotten: an empty list in the format of <see cref="ResultCodec"/>.</summary>
+    public const string NoResults = "x'0100'";
+
+    /// <summary>
+    /// The bytes of each key and its result that do not count towards the size limit: enough for a UUID and a row count. Otherwise many
+    /// keys would leave no room for the newest results. A result of this size is never forgotten, because that would gain little.
+    /// </summary>
+    private const int SmallBytes = 64;
+
+    /// <summary>The bytes that the fingerprint and the index entry of a key need on disk.</summary>
+    private const int OverheadBytes = 128;
 
     /// <summary>
     /// The number of expired keys to delete per new key: more than one, so that a backlog shrinks, but few enough to be fast.
@@ -38,11 +71,11 @@ internal sealed class IdempotencyStore(
     private const int ForgottenAtOnce = 64;
 
     private readonly InternalStatement _find = connection.CreateInternal(
-        "SELECT fingerprint, entry_index, results FROM _distdb_requests WHERE key = ?1 AND time_ms >= ?2"
+        "SELECT fingerprint, entry_index, results, time_ms FROM _distdb_requests WHERE key = ?1"
     );
 
     private readonly InternalStatement _store = connection.CreateInternal(
-        "INSERT INTO _distdb_requests(key, fingerprint, entry_index, time_ms, results) VALUES (?1, ?2, ?3, ?4, ?5)"
+        "REPLACE INTO _distdb_requests(key, fingerprint, entry_index, time_ms, results) VALUES (?1, ?2, ?3, ?4, ?5)"
     );
 
     // This update does not change the totals, so no limit has to be checked.
@@ -54,7 +87,25 @@ internal sealed class IdempotencyStore(
     );
 
     private readonly InternalStatement _findOldest = connection.CreateInternal(
-        "SELECT key, time_ms FROM _distdb_requests ORDER BY time_ms, key LIMIT 1"
+        "SELECT key, time_ms FROM _distdb_requests WHERE key <> '' ORDER BY time_ms, key LIMIT 1"
+    );
+
+    private readonly InternalStatement _forgetResult = connection.CreateInternal(
+        $"UPDATE _distdb_requests SET results = {NoResults} WHERE key = ?1"
+    );
+
+    private readonly InternalStatement _findOldestResult = connection.CreateInternal(
+        $"""
+        SELECT key, time_ms, length(results) - length({NoResults}) FROM _distdb_requests
+        WHERE time_ms >= ?1 AND length(results) > {SmallBytes} ORDER BY time_ms, key LIMIT 1
+        """
+    );
+
+    private readonly InternalStatement _readClock = connection.CreateInternal(
+        """
+        SELECT (SELECT max(time_ms) FROM _distdb_requests), fingerprint, entry_index
+        FROM (SELECT 1) LEFT JOIN _distdb_requests ON key = ''
+        """
     );
 
     private readonly InternalStatement _measure = connection.CreateInternal(
@@ -64,11 +115,12 @@ internal sealed class IdempotencyStore(
     private readonly InternalStatement _forget = connection.CreateInternal("DELETE FROM _distdb_requests WHERE key = ?1");
 
     private readonly InternalStatement _renumber = connection.CreateInternal(
-        "UPDATE _distdb_requests SET entry_index = ?3 WHERE time_ms = ?1 AND entry_index = ?2"
+        "UPDATE _distdb_requests SET entry_index = ?3 WHERE time_ms = ?1 AND entry_index = ?2 AND key <> ''"
     );
 
-    // The entry that has stored the last key.
+    // The entry that has stored the last key, and the time of that key.
     private long _storedIndex;
+    private long _storedMs;
 
     // The totals are stored: counting a million rows at each write would be too slow, and totals in memory would miss rollbacks.
     private readonly InternalStatement _readTotals = connection.CreateInternal("SELECT count, bytes FROM _distdb_request_totals");
@@ -77,30 +129,30 @@ internal sealed class IdempotencyStore(
 
     /// <summary>Looks up a write before it is executed.</summary>
     /// <returns>
-    /// The result of its first execution; an error if the key belongs to another write or to replaced content, or its session has a later
+    /// The result of its first execution, which is empty if it was forgotten; an error if the key belongs to another write or to replaced content, or its session has a later
     /// write; or null if it is new.
     /// </returns>
     public WriteOutcome? Find(WriteCommand command, EntryContext entry)
     {
         var (key, number) = RowOf(command.IdempotencyKey!);
-        _find.Bind(1, key).Bind(2, OldestKept(entry));
-        if (!_find.Step())
+        if (!_find.Bind(1, key).Step())
         {
             return null;
         }
 
         var stored = _find.Blob(0);
         var last = NumberIn(stored);
-        if (number != last)
+        var (index, results, timeMs) = (_find.Integer(1), number == last ? _find.Blob(2) : [], _find.Integer(3));
+        _find.Reset();
+        if (number > last || timeMs < ReadClock(entry).OldestKeptMs)
         {
-            _find.Reset();
-            return number > last ? null : Superseded(command, last);
+            return null;
         }
 
-        var sameBody = stored.AsSpan().SequenceEqual(Fingerprint(command, number));
-        var index = _find.Integer(1);
-        var results = _find.Blob(2);
-        _find.Reset();
+        if (number < last)
+        {
+            return Superseded(command, last);
+        }
 
         // This applies even if the key belongs to a different write, because clients take IdReused as proof that a transaction with this
         // key is committed.
@@ -115,7 +167,7 @@ internal sealed class IdempotencyStore(
             );
         }
 
-        return sameBody
+        return stored.AsSpan().SequenceEqual(Fingerprint(command, number))
             ? new WriteOutcome.Duplicate(ResultCodec.Decode(results), index)
             : new WriteOutcome.Failed(
                 new(
@@ -129,7 +181,7 @@ internal sealed class IdempotencyStore(
     public bool IsUsed(string key)
     {
         var (row, number) = RowOf(key);
-        if (!_find.Bind(1, row).Bind(2, 0).Step())
+        if (!_find.Bind(1, row).Step())
         {
             return false;
         }
@@ -139,17 +191,53 @@ internal sealed class IdempotencyStore(
         return number <= last;
     }
 
-    /// <summary>Stores a write's result. Deletes the oldest keys beyond the limits, and some expired ones.</summary>
+    /// <summary>On the leader, the error for a write whose new key cannot be kept until it expires; otherwise null.</summary>
+    public Failure? FindRefusal(WriteCommand command, EntryContext entry)
+    {
+        if (command.IdempotencyKey is null || entry is not { Protocol: >= ProtocolVersion.LastingKeys, KeyBytesMax: { } keyBytesMax })
+        {
+            return null;
+        }
+
+        var (key, number) = RowOf(command.IdempotencyKey);
+        var (count, bytes) = ReadTotals();
+        var keyBytes = (count * OverheadBytes) + Math.Max(count * SmallBytes, bytes - (entry.RememberedBytesMax ?? bytesMax));
+
+        // Sessions have some room of their own, so that a client with many keys does not lock out the .NET provider.
+        if (keyBytes < keyBytesMax + (number > 0 ? keyBytesMax / 4 : 0))
+        {
+            return null;
+        }
+
+        var hasRow = _find.Bind(1, key).Step();
+        _find.Reset();
+        return hasRow || FindOldest()?.TimeMs < ReadClock(entry).OldestKeptMs
+            ? null
+            : new(
+                FailureCode.DiskFull,
+                $"The database \"{command.Database}\" has no room for another \"id\": the {count} ids of the last 24 hours have reached "
+                    + $"their limit of {keyBytesMax} bytes. Nothing was changed. Try again when older ids have expired, or use numbered "
+                    + "ids, which need no room for each write (docs/http-api.md#retries). A larger disk raises the limit."
+            );
+    }
+
+    /// <summary>Stores a write's result. Deletes some expired keys, and forgets the oldest results beyond the size limit.</summary>
     /// <param name="command">A write that succeeded.</param>
     /// <param name="results">The result of <see cref="ResultCodec.Encode"/>.</param>
     public void Store(WriteCommand command, EntryContext entry, ReadOnlySpan<byte> results)
     {
         var (key, number) = RowOf(command.IdempotencyKey!);
         var fingerprint = Fingerprint(command, number);
-        _storedIndex = entry.Index;
+        var clock = ReadClock(entry);
+        (_storedIndex, _storedMs) = (entry.Index, clock.NowMs);
+        if (clock.HasNewLag)
+        {
+            StoreClock(clock);
+        }
+
         if (number > 0)
         {
-            _replaceSameSize.Bind(1, key).Bind(2, fingerprint).Bind(3, entry.Index).Bind(4, entry.TimeMs).Bind(5, results).Run();
+            _replaceSameSize.Bind(1, key).Bind(2, fingerprint).Bind(3, entry.Index).Bind(4, clock.NowMs).Bind(5, results).Run();
             if (connection.Changes > 0)
             {
                 return;
@@ -157,18 +245,15 @@ internal sealed class IdempotencyStore(
         }
 
         var bytesAdded = Encoding.UTF8.GetByteCount(key) + results.Length;
-        _ = _readTotals.Step();
-        var (count, bytes) = (_readTotals.Integer(0), _readTotals.Integer(1));
-        _readTotals.Reset();
+        var (count, bytes) = ReadTotals();
+        var (roomBytes, keepsKeys) = ((entry.RememberedBytesMax ?? bytesMax) - bytesAdded, entry.Protocol >= ProtocolVersion.LastingKeys);
 
         // The row exists if the key has expired, or if the last result of its session has another size.
         Forget(key, ref count, ref bytes);
-        for (var forgotten = 0; _findOldest.Step(); forgotten++)
+        for (var forgotten = 0; FindOldest() is var (oldest, timeMs); forgotten++)
         {
-            var (oldest, timeMs) = (_findOldest.Text(0), _findOldest.Integer(1));
-            _findOldest.Reset();
-            var isPastItsTime = timeMs < OldestKept(entry) && forgotten < ForgottenAtOnce;
-            if (!isPastItsTime && count < countMax && bytes + bytesAdded <= (entry.RememberedBytesMax ?? bytesMax))
+            var isPastItsTime = timeMs < clock.OldestKeptMs && forgotten < ForgottenAtOnce;
+            if (!isPastItsTime && (keepsKeys || (count < countMax && bytes <= roomBytes)))
             {
                 break;
             }
@@ -176,22 +261,39 @@ internal sealed class IdempotencyStore(
             Forget(oldest, ref count, ref bytes);
         }
 
+        if (keepsKeys && bytes - (count * SmallBytes) - roomBytes is > 0 and var excessBytes)
+        {
+            bytes -= ForgetResults(excessBytes, clock);
+        }
+
         _storeTotals.Bind(1, count + 1).Bind(2, bytes + bytesAdded).Run();
-        _store.Bind(1, key).Bind(2, fingerprint).Bind(3, entry.Index).Bind(4, entry.TimeMs).Bind(5, results).Run();
+        _store.Bind(1, key).Bind(2, fingerprint).Bind(3, entry.Index).Bind(4, clock.NowMs).Bind(5, results).Run();
     }
 
     /// <summary>Deletes all expired keys. Their results can contain values that the user has deleted since.</summary>
     public void ForgetExpired(EntryContext entry)
     {
+        const string Expired = "FROM _distdb_requests WHERE time_ms < ?1";
         using var subtract = connection.CreateInternal(
             $"""
             UPDATE _distdb_request_totals SET (count, bytes) = (
-                SELECT count - count(*), bytes - ifnull(sum({InternalSchema.RequestBytes}), 0) FROM _distdb_requests WHERE time_ms < ?1)
+                SELECT count - count(*), bytes - ifnull(sum({InternalSchema.RequestBytes}), 0) {Expired} AND key <> '')
             """
         );
-        using var delete = connection.CreateInternal("DELETE FROM _distdb_requests WHERE time_ms < ?1");
-        subtract.Bind(1, OldestKept(entry)).Run();
-        delete.Bind(1, OldestKept(entry)).Run();
+        using var delete = connection.CreateInternal($"DELETE {Expired}");
+        var clock = ReadClock(entry);
+        subtract.Bind(1, clock.OldestKeptMs).Run();
+        delete.Bind(1, clock.OldestKeptMs).Run();
+
+        // Record the time that has passed, or frequent restarts would keep the keys of an idle database forever.
+        if (entry.Protocol >= ProtocolVersion.LastingKeys && FindOldest() is not null)
+        {
+            StoreClock(clock);
+        }
+        else
+        {
+            _forget.Bind(1, "").Run();
+        }
     }
 
     /// <summary>Changes the index with which the open entry has stored its keys.</summary>
@@ -199,7 +301,7 @@ internal sealed class IdempotencyStore(
     {
         if (_storedIndex == entry.Index)
         {
-            _renumber.Bind(1, entry.TimeMs).Bind(2, entry.Index).Bind(3, index).Run();
+            _renumber.Bind(1, _storedMs).Bind(2, entry.Index).Bind(3, index).Run();
         }
     }
 
@@ -210,6 +312,9 @@ internal sealed class IdempotencyStore(
         _store.Dispose();
         _replaceSameSize.Dispose();
         _findOldest.Dispose();
+        _findOldestResult.Dispose();
+        _forgetResult.Dispose();
+        _readClock.Dispose();
         _measure.Dispose();
         _forget.Dispose();
         _readTotals.Dispose();
@@ -228,7 +333,61 @@ internal sealed class IdempotencyStore(
         }
     }
 
-    private static long OldestKept(EntryContext entry) => entry.TimeMs - (long)DatabaseOptions.RequestRetention.TotalMilliseconds;
+    /// <summary>Forgets the oldest results until a number of bytes is free, or none is left. Returns the freed bytes.</summary>
+    private long ForgetResults(long bytesMin, KeyClock clock)
+    {
+        var (freedBytes, fromMs) = (0L, clock.ResultsFromMs);
+        while (freedBytes < bytesMin && _findOldestResult.Bind(1, fromMs).Step())
+        {
+            var key = _findOldestResult.Text(0);
+            (fromMs, freedBytes) = (_findOldestResult.Integer(1), freedBytes + _findOldestResult.Integer(2));
+            _findOldestResult.Reset();
+            _forgetResult.Bind(1, key).Run();
+        }
+
+        StoreClock(clock with { ResultsFromMs = freedBytes < bytesMin ? clock.NowMs : fromMs });
+        return freedBytes;
+    }
+
+    private (string Key, long TimeMs)? FindOldest()
+    {
+        (string, long)? oldest = _findOldest.Step() ? (_findOldest.Text(0), _findOldest.Integer(1)) : null;
+        _findOldest.Reset();
+        return oldest;
+    }
+
+    private (long Count, long Bytes) ReadTotals()
+    {
+        _ = _readTotals.Step();
+        var totals = (_readTotals.Integer(0), _readTotals.Integer(1));
+        _readTotals.Reset();
+        return totals;
+    }
+
+    private KeyClock ReadClock(EntryContext entry)
+    {
+        var clock = new KeyClock(entry.TimeMs, LagMs: 0, ResultsFromMs: 0, HasNewLag: false);
+        if (entry.Protocol >= ProtocolVersion.LastingKeys && _readClock.Step() && !_readClock.IsNull(0))
+        {
+            // The time between the newest row and the start of the steady period may be a jump, so at most a minute of it counts. If the
+            // log's time was reset, the lag shrinks, so that the time of the keys does not go backwards.
+            var (newestMs, storedLagMs) = (_readClock.Integer(0), _readClock.Integer(1));
+            var lagMs = Math.Min(Math.Max(storedLagMs, entry.SteadySinceMs - newestMs - LogTime.LeadMaxMs), entry.TimeMs - newestMs);
+            clock = new(entry.TimeMs - lagMs, lagMs, Math.Min(_readClock.Integer(2), newestMs), lagMs != storedLagMs);
+        }
+
+        _readClock.Reset();
+        return clock;
+    }
+
+    private void StoreClock(KeyClock clock) =>
+        _store
+            .Bind(1, "")
+            .Bind(2, clock.LagMs)
+            .Bind(3, clock.ResultsFromMs)
+            .Bind(4, clock.NowMs)
+            .Bind(5, ResultCodec.Encode([]).Span)
+            .Run();
 
     /// <summary>
     /// The key of a write's row, and the write's number, which is 0 unless it has a <see cref="NumberedId"/>. A session's row uses the
@@ -296,5 +455,15 @@ internal sealed class IdempotencyStore(
         }
 
         return SHA256.HashData(writer.Written.Span);
+    }
+
+    /// <summary>The time by which a database's keys expire: the log's time without its jumps.</summary>
+    /// <param name="NowMs">That time in the open entry; stored as <c>time_ms</c>.</param>
+    /// <param name="LagMs">How far it is behind the log's time; stored as <c>fingerprint</c>.</param>
+    /// <param name="ResultsFromMs">No earlier key has a result that could be forgotten; stored as <c>entry_index</c>.</param>
+    /// <param name="HasNewLag">Whether the lag differs from the stored one.</param>
+    private readonly record struct KeyClock(long NowMs, long LagMs, long ResultsFromMs, bool HasNewLag)
+    {
+        public long OldestKeptMs => NowMs - (long)DatabaseOptions.RequestRetention.TotalMilliseconds;
     }
 }

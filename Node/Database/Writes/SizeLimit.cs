@@ -61,6 +61,15 @@ internal sealed class SizeLimit(Connection connection, long bytesMax) : IDisposa
         }
     }
 
+    /// <summary>Lowers an entry's limit for idempotency keys, so that they do not let a tenant exceed its size many times over.</summary>
+    public EntryContext LimitKeys(EntryContext entry) =>
+        bytesMax > 0 && Math.Max(bytesMax, DatabaseOptions.RememberedTotalBytesMax) is var limit && limit < entry.KeyBytesMax
+            ? entry with
+            {
+                KeyBytesMax = limit,
+            }
+            : entry;
+
     /// <summary>Lets the database grow again, for example by its change feed.</summary>
     public void Lift() => connection.Meter.DatabaseBytesMax = long.MaxValue;
 

@@ -91,8 +91,8 @@ internal sealed class WriteExecutor(
 
         try
         {
-            return UsedSchema.FindChange(connection, command) is { } changed
-                ? new WriteOutcome.Failed(changed)
+            return (UsedSchema.FindChange(connection, command) ?? _requests.FindRefusal(command, size.LimitKeys(entry))) is { } failure
+                ? new WriteOutcome.Failed(failure)
                 : ExecuteStatements(entry, command, ordinal, new(ExecutionMode.Proposal, rights, limit));
         }
         catch (StorageFailedException e) when (WriterTransaction.IsOfWriteAlone(e, rights))
@@ -156,9 +156,9 @@ internal sealed class WriteExecutor(
         command.IdempotencyKey is null ? null : _requests.Find(command, entry);
 
     private static Failure? CheckRemembered(WriteCommand command, IReadOnlyList<StatementResult> results, WriteRights rights) =>
-        RowCollector.BytesOf(results) is var size && size > rights.ResultBytesMax
-            ? NoMemorySetApart(size)
-            : GeneratedKeys.Compare(command, results, "It was already executed with this result, by another request with the same id.");
+        RowCollector.BytesOf(results) is var size && size > rights.ResultBytesMax ? NoMemorySetApart(size)
+        : results.Count == 0 && command.Statements.Any(statement => statement.ExpectedKeys is not null) ? GeneratedKeys.Expired
+        : GeneratedKeys.Compare(command, results, "It was already executed with this result, by another request with the same id.");
 
     /// <summary>Stores a write's results if it has an idempotency key.</summary>
     /// <param name="hash">The stored results' part of the write's hash. They must match, because any node may answer a retry.</param>

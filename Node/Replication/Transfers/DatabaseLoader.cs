@@ -192,6 +192,12 @@ internal sealed class DatabaseLoader(
         var isLoaded = false;
         try
         {
+            // A copy of a template is a new database, whose clients may choose the same keys for their own writes.
+            if (load.Template is not null || (load.Arrival is null && applied.Rules.Protocol < ProtocolVersion.RestoredKeys))
+            {
+                await runtime.Run(() => KeyTable.Drop(path), beforeLoad);
+            }
+
             var length = new FileInfo(path).Length;
             // The cluster cannot change its SQLite version while a file is staged, but may have done so since the file was prepared.
             if ((await StageAsync(path, staging, command.Caller, beforeLoad) ?? sqlite.RefusalToRestore()) is { } failure)

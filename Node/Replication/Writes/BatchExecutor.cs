@@ -195,7 +195,9 @@ internal sealed class BatchExecutor(
             _seeds.Next(),
             disks.Scale(options.Writes.ChangesBytesMax),
             disks.RememberedBytesMax,
-            applied.Rules.Protocol
+            applied.Rules.Protocol,
+            clock.SteadySinceMs,
+            disks.KeyBytesMax
         );
 
     /// <summary>Executes a batch, and decides whether it becomes a log entry.</summary>
@@ -491,6 +493,7 @@ internal sealed class BatchExecutor(
             History = HistorySettingsOf(batch),
             ChangesBytesMax = context.ChangesBytesMax!.Value,
             RememberedBytesMax = context.RememberedBytesMax,
+            SteadySinceMs = context.SteadySinceMs,
             Protocol = context.Protocol,
         };
         if (batch.Scope.Lane == DatabaseName.Cluster)

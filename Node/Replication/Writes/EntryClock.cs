@@ -1,3 +1,4 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
@@ -18,6 +19,14 @@ internal sealed class EntryClock(NodeId self, MemberDirectory directory, IPeerTr
     private readonly Lock _lock = new();
     private long _resetIndex;
 
+    // The difference between the log's time and the monotonic clock. It is constant unless the clocks jump.
+    private long _steadyOffsetMs = time.GetUtcNow().ToUnixTimeMilliseconds() - time.GetTickMs();
+
+    /// <summary>
+    /// See <see cref="WriteBatch.SteadySinceMs"/>; valid after <see cref="Next"/>. A node cannot tell the time before its start from a jump.
+    /// </summary>
+    public long SteadySinceMs { get; private set; } = time.GetUtcNow().ToUnixTimeMilliseconds();
+
     /// <summary>The milliseconds by which the log's time is ahead of the voters' clocks; 0 if it is not.</summary>
     public long LeadMs => Math.Max(0, log.Current.LastMs - ResetMs);
 
@@ -37,7 +46,14 @@ internal sealed class EntryClock(NodeId self, MemberDirectory directory, IPeerTr
         lock (_lock)
         {
             var lastMs = Math.Max(earliestMs, ReadLog());
-            return _clocks.Next(lastMs, time.GetUtcNow().ToUnixTimeMilliseconds(), others, time.GetTickMs());
+            var tickMs = time.GetTickMs();
+            var nextMs = _clocks.Next(lastMs, time.GetUtcNow().ToUnixTimeMilliseconds(), others, tickMs);
+            if (Math.Abs(nextMs - tickMs - _steadyOffsetMs) > LogTime.LeadMaxMs)
+            {
+                (_steadyOffsetMs, SteadySinceMs) = (nextMs - tickMs, nextMs);
+            }
+
+            return nextMs;
         }
     }
 

@@ -100,9 +100,9 @@ public sealed class IdempotencyTests : IDisposable
     }
 
     [Fact]
-    public void Oldest_keys_are_deleted_at_the_count_limit()
+    public void Entries_of_release_07_delete_the_oldest_keys_at_the_count_limit()
     {
-        using var ledger = new SmallLedger(countMax: 3, bytesMax: 1000);
+        using var ledger = new SmallLedger(countMax: 3, bytesMax: 1000, ProtocolVersion.Release07);
         for (var i = 0; i < 5; i++)
         {
             ledger.Store($"k{i}", timeMs: StartMs + i, resultBytes: 10);
@@ -116,9 +116,9 @@ public sealed class IdempotencyTests : IDisposable
     }
 
     [Fact]
-    public void Oldest_keys_are_deleted_at_the_size_limit()
+    public void Entries_of_release_07_delete_the_oldest_keys_at_the_size_limit()
     {
-        using var ledger = new SmallLedger(countMax: 1000, bytesMax: 100);
+        using var ledger = new SmallLedger(countMax: 1000, bytesMax: 100, ProtocolVersion.Release07);
         for (var i = 0; i < 8; i++)
         {
             ledger.Store($"k{i}", StartMs + i, resultBytes: 10);
@@ -130,6 +130,71 @@ public sealed class IdempotencyTests : IDisposable
         ledger.Totals.Should().Be((6, 100));
         ledger.Store("huge", StartMs + 9, resultBytes: 300);
         ledger.Keys.Should().Equal(["huge"], "the newest is kept, however large");
+    }
+
+    [Fact]
+    public void Size_limit_forgets_the_oldest_results_but_no_key()
+    {
+        const string Insert = "INSERT INTO t(a) VALUES (NULL) RETURNING zeroblob(1000)";
+        foreach (var i in Enumerable.Range(0, 20))
+        {
+            Write(i).Should().BeOfType<WriteOutcome.Succeeded>();
+        }
+
+        var resultCounts = Enumerable.Range(0, 20).Select(i => Write(i).Should().BeOfType<WriteOutcome.Duplicate>().Subject.Results.Count);
+        resultCounts.Should().Equal([.. Enumerable.Repeat(0, 15), .. Enumerable.Repeat(1, 5)]);
+        Totals().Should().Be((20, Read($"SELECT sum({InternalSchema.RequestBytes}) FROM _distdb_requests WHERE key <> ''")));
+        CodeOf(Execute("k0", "INSERT INTO t(a) VALUES (1)")).Should().Be(FailureCode.IdReused);
+
+        WriteOutcome Write(int i) =>
+            _database.Execute(
+                _database.Command(Sql(Insert), $"k{i}"),
+                entry: new(_database.Writer.AppliedIndex + 1, StartMs + _database.Writer.AppliedIndex, 1, RememberedBytesMax: 4500)
+            );
+    }
+
+    [Fact]
+    public void Key_without_room_is_refused_until_an_older_one_expires()
+    {
+        var keyCount = Enumerable.Range(0, 100).TakeWhile(i => Write($"k{i}", StartMs) is WriteOutcome.Succeeded).Count();
+
+        var refusal = Write("new", StartMs).Should().BeOfType<WriteOutcome.Failed>().Subject.Failure;
+        (keyCount, refusal.Code, _database.Value("SELECT count(*) FROM t").Integer).Should().Be((11, FailureCode.DiskFull, 11));
+        refusal.Detail.Should().Contain("numbered ids");
+        Write("k0", StartMs).Should().BeOfType<WriteOutcome.Duplicate>();
+        Write(null, StartMs).Should().BeOfType<WriteOutcome.Succeeded>();
+        Enumerable.Range(1, 20).Select(i => Write(Id(i), StartMs)).ToList().Should().AllBeOfType<WriteOutcome.Succeeded>();
+        Write("new", StartMs + _dayMs + 1).Should().BeOfType<WriteOutcome.Succeeded>();
+
+        WriteOutcome Write(string? key, long timeMs) =>
+            _database.Execute(
+                _database.Command(Sql("INSERT INTO t(a) VALUES (NULL)"), key),
+                entry: new(_database.Writer.AppliedIndex + 1, timeMs, 1, KeyBytesMax: 2000)
+            );
+    }
+
+    [Fact]
+    public void Keys_age_only_while_the_time_is_steady()
+    {
+        var (hourMs, jumpedMs) = (_dayMs / 24, StartMs + (365 * _dayMs));
+        Write("old", StartMs, steadySinceMs: 0).Should().BeOfType<WriteOutcome.Succeeded>();
+        Write("new", StartMs + (10 * hourMs), steadySinceMs: 0).Should().BeOfType<WriteOutcome.Succeeded>();
+
+        Write("old", jumpedMs + (13 * hourMs), jumpedMs).Should().BeOfType<WriteOutcome.Duplicate>();
+        _database.Execute(ChangePurge.Create("main", 0), entry: Entry(jumpedMs + (15 * hourMs), jumpedMs));
+        Totals().Count.Should().Be(1);
+
+        // After a restart, the hours up to the purge still count.
+        var restartMs = jumpedMs + (16 * hourMs);
+        Write("new", restartMs + (8 * hourMs), restartMs).Should().BeOfType<WriteOutcome.Duplicate>();
+        _database.Execute(ChangePurge.Create("main", 0), entry: Entry(restartMs + (10 * hourMs), restartMs));
+        (Totals(), Duplicate()).Should().Be(((0, 0), 0));
+
+        EntryContext Entry(long timeMs, long steadySinceMs) =>
+            new(_database.Writer.AppliedIndex + 1, timeMs, 1, SteadySinceMs: steadySinceMs);
+
+        WriteOutcome Write(string key, long timeMs, long steadySinceMs) =>
+            _database.Execute(_database.Command(Sql("INSERT INTO t(a) VALUES (NULL)"), key), entry: Entry(timeMs, steadySinceMs));
     }
 
     [Fact]
@@ -230,7 +295,7 @@ public sealed class IdempotencyTests : IDisposable
     [Fact]
     public void Totals_and_limits_follow_the_size_of_a_session()
     {
-        using var ledger = new SmallLedger(countMax: 2, bytesMax: 100);
+        using var ledger = new SmallLedger(countMax: 2, bytesMax: 100, ProtocolVersion.Release07);
         var keyBytes = Id(1).Length;
         ledger.Store("k", StartMs, resultBytes: 9);
         foreach (var (number, resultBytes) in (ReadOnlySpan<(int, int)>)[(1, 10), (2, 10), (30, 20), (400, 5)])
@@ -301,10 +366,12 @@ public sealed class IdempotencyTests : IDisposable
     {
         private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-ledger-");
         private readonly Connection _connection;
+        private readonly int _protocol;
         private long _index;
 
-        public SmallLedger(long countMax, long bytesMax)
+        public SmallLedger(long countMax, long bytesMax, int protocol = ProtocolVersion.Current)
         {
+            _protocol = protocol;
             _connection = Connection.OpenWriter(Path.Combine(_folder.FullName, "main.db"));
             foreach (var sql in InternalSchema.Create)
             {
@@ -353,7 +420,11 @@ public sealed class IdempotencyTests : IDisposable
         }
 
         public void Store(string key, long timeMs, int resultBytes) =>
-            Inner.Store(new() { Statements = [Sql("SELECT 1")], IdempotencyKey = key }, new(++_index, timeMs, 1), new byte[resultBytes]);
+            Inner.Store(
+                new() { Statements = [Sql("SELECT 1")], IdempotencyKey = key },
+                new(++_index, timeMs, 1, Protocol: _protocol),
+                new byte[resultBytes]
+            );
 
         public void Dispose()
         {

@@ -53,7 +53,7 @@ internal sealed class EnduranceRun
         {
             await Task.WhenAll([
                 run.WatchAsync(),
-                run.RepeatAsync("clock", pause: 180, (_, count) => AdvanceClocksAsync(cluster, count)),
+                run.RepeatAsync("clock", pause: 0.25, (_, count) => AdvanceClocksAsync(cluster, count)),
                 .. load.Activities.Select(a => Task.Run(() => run.RepeatAsync(a.Name, a.Pause, a.Step))),
             ]);
             await run.CheckNodesAsync();
@@ -73,11 +73,13 @@ internal sealed class EnduranceRun
         return run._findings;
     }
 
-    /// <summary>Idempotency keys are kept for a day, and that is no setting. So a day passes in three steps.</summary>
+    /// <summary>
+    /// Idempotency keys are kept for a day, and that is no setting. At most a minute of a jump counts, so a day passes in small steps.
+    /// </summary>
     private static async Task AdvanceClocksAsync(ProcessCluster cluster, long count)
     {
         var path = Path.Combine(cluster.Folder, "clock");
-        await File.WriteAllTextAsync(path + ".new", $"{count * 8 * TimeSpan.MillisecondsPerHour}");
+        await File.WriteAllTextAsync(path + ".new", $"{count * 40 * TimeSpan.MillisecondsPerSecond}");
         File.Move(path + ".new", path, overwrite: true);
     }
 
