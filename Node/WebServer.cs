@@ -114,6 +114,7 @@ internal static class WebServer
                 AnswerHeaders.NameLeader(context, topology.Self, topology.Leader);
                 return next(context);
             });
+        app.Use(RequestNames.InvokeAsync);
     }
 
     private static void Configure(KestrelServerOptions kestrel, NodeSettings settings)

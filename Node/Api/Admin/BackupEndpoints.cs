@@ -52,18 +52,21 @@ internal sealed class BackupEndpoints(
     {
         routes
             .MapGet("/backup", (HttpContext context, BackupEndpoints endpoints) => endpoints.GetAllAsync(context))
+            .Accepts("consistency", "partial")
             .Needs(TokenRole.Admin, IsLocal)
             .IsAudited();
         routes
             .MapGet("/backup/{database}", (string database, HttpContext context, BackupEndpoints endpoints) =>
                 endpoints.GetAsync(database, context)
             )
+            .Accepts("consistency")
             .Needs(TokenRole.Write, IsLocal)
             .IsAudited();
         routes
             .MapPost("/restore/{database}", (string database, HttpContext context, BackupEndpoints endpoints) =>
                 endpoints.RestoreAsync(database, context)
             )
+            .Accepts("replace", "foreign_keys", "source", "forward", "tokens")
             .Needs(TokenRole.Admin);
         routes
             .MapGet("/backups", (HttpContext context, StoredBackups stored, BackupEndpoints endpoints) =>
@@ -74,6 +77,7 @@ internal sealed class BackupEndpoints(
             .MapPost("/backups/restore", (HttpContext context, StoredBackups stored, BackupEndpoints endpoints) =>
                 endpoints.RestoreStoredAsync(context, stored)
             )
+            .Accepts("forward")
             .Needs(TokenRole.Admin);
     }
 

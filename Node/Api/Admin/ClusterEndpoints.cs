@@ -24,8 +24,8 @@ internal static class ClusterEndpoints
             .MapGet("/members", (StatusBuilder status) => Results.Json(Members(status), ApiJsonContext.Default.MembersAnswer))
             .Needs(TokenRole.Read);
         cluster.MapPost("/members", UpdateAsync).Needs(TokenRole.Admin);
-        cluster.MapDelete("/members/{id:int}", RemoveAsync).Needs(TokenRole.Admin);
-        cluster.MapPost("/reset-time", ResetTimeAsync).Needs(TokenRole.Admin);
+        cluster.MapDelete("/members/{id:int}", RemoveAsync).Accepts("abandon_outbox").Needs(TokenRole.Admin);
+        cluster.MapPost("/reset-time", ResetTimeAsync).HasNoBody().Needs(TokenRole.Admin);
         cluster.MapPost("/verify", VerifyAsync).Needs(TokenRole.Admin);
         cluster
             .MapGet("/settings", (ClusterTopology topology) =>

@@ -7,7 +7,8 @@ namespace DistDb.Node.Api.Admin;
 /// <summary><c>GET /databases</c> lists a page of the client's databases with their tables and columns, from this node's copy.</summary>
 internal static class DatabasesEndpoint
 {
-    public static void Map(IEndpointRouteBuilder routes) => routes.MapGet("/databases", ListAsync).Needs(TokenRole.Read);
+    public static void Map(IEndpointRouteBuilder routes) =>
+        routes.MapGet("/databases", ListAsync).Accepts("names[]", "after", "limit", "details").Needs(TokenRole.Read);
 
     private static async Task<IResult> ListAsync(HttpContext context, DatabaseCatalog catalog, Gates gates)
     {

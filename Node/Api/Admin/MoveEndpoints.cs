@@ -20,8 +20,8 @@ internal static class MoveEndpoints
     {
         routes.MapGet("/moves/{database}", GetAsync).Needs(TokenRole.Admin);
         routes.MapPost("/moves/{database}", StepAsync).Needs(TokenRole.Admin);
-        routes.MapGet("/moves/{database}/copy", ExportAsync).Needs(TokenRole.Admin).IsAudited();
-        routes.MapPut("/moves/{database}/copy", ImportAsync).Needs(TokenRole.Admin);
+        routes.MapGet("/moves/{database}/copy", ExportAsync).Accepts("id").Needs(TokenRole.Admin).IsAudited();
+        routes.MapPut("/moves/{database}/copy", ImportAsync).Accepts("forward").Needs(TokenRole.Admin);
     }
 
     private static async Task<IResult> GetAsync(string database, HttpContext context, ClusterTopology topology, DatabaseMoves moves)

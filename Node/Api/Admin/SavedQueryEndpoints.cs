@@ -21,7 +21,7 @@ internal static class SavedQueryEndpoints
     {
         routes.MapGet("/saved-queries", List).Needs(TokenRole.Read);
         routes.MapPut("/saved-queries", SaveAsync).Needs(TokenRole.Write);
-        routes.MapDelete("/saved-queries", DeleteAsync).Needs(TokenRole.Write);
+        routes.MapDelete("/saved-queries", DeleteAsync).Accepts("name", "database").Needs(TokenRole.Write);
     }
 
     private static IResult List(HttpContext context, LocalDatabases local)
@@ -62,11 +62,7 @@ internal static class SavedQueryEndpoints
     private static async Task<IResult> DeleteAsync(HttpContext context, ClusterTopology topology, WriteService writes)
     {
         var parameters = context.Request.Query;
-        if (
-            parameters["name"] is not [{ Length: > 0 } name]
-            || parameters["database"].Count > 1
-            || parameters.Keys.Any(k => k is not ("name" or "database"))
-        )
+        if (parameters["name"] is not [{ Length: > 0 } name])
         {
             throw Bad("The parameters must be \"name\", and optionally \"database\": DELETE /saved-queries?name=New+users&database=main");
         }

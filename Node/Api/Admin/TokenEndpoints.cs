@@ -24,7 +24,7 @@ internal static partial class TokenEndpoints
     public static void Map(IEndpointRouteBuilder routes)
     {
         routes.MapPost("/tokens", CreateAsync).Needs(TokenRole.Admin);
-        routes.MapGet("/tokens", ListAsync).Needs(TokenRole.Admin);
+        routes.MapGet("/tokens", ListAsync).Accepts("local", "from", "limit").Needs(TokenRole.Admin);
         routes.MapDelete("/tokens/{name}", RevokeAsync).Needs(TokenRole.Admin);
 
         // Clients without a token must be able to request the first one. If the cluster has tokens, or other machines can reach
@@ -46,7 +46,11 @@ internal static partial class TokenEndpoints
         List<StoredToken> page = [.. (directory.Current ?? TokenSet.Empty).From($"{query["from"]}").Take(limit + 1)];
         var (others, missing) = ClusterPoll.IsLocal(context)
             ? ([], [])
-            : await poll.GetAsync(context, $"/tokens{context.Request.QueryString}", ApiJsonContext.Default.TokensAnswer);
+            : await poll.GetAsync(
+                context,
+                $"/tokens{QueryString.Create(query.Where(p => p.Key != "local"))}",
+                ApiJsonContext.Default.TokensAnswer
+            );
 
         // A node that is behind may list an earlier token with the same name.
         var elsewhere = others.SelectMany(other => other.Answer.Tokens).ToLookup(t => (t.Name, t.Created), t => t.LastUsed);

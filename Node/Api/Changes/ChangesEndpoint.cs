@@ -30,8 +30,12 @@ internal static partial class ChangesEndpoint
 
     public static void Map(IEndpointRouteBuilder routes)
     {
-        routes.MapGet("/changes", ServeAsync).WithMetadata(EventStreamRefusal.Route).Needs(TokenRole.Read);
-        routes.MapDelete("/changes", PurgeAsync).Needs(TokenRole.Admin);
+        routes
+            .MapGet("/changes", ServeAsync)
+            .WithMetadata(EventStreamRefusal.Route)
+            .Accepts("database", "table[]", "from")
+            .Needs(TokenRole.Read);
+        routes.MapDelete("/changes", PurgeAsync).Accepts("database").Needs(TokenRole.Admin);
     }
 
     private static async Task<IResult> PurgeAsync(
@@ -43,11 +47,7 @@ internal static partial class ChangesEndpoint
     )
     {
         var (request, access) = (ChangesRequest.Read(context.Request), ClientAccess.Of(context));
-        if (request is not { Tables.Count: 0, From: null, Database.Value: var database })
-        {
-            throw StrictJson.Bad("A purge deletes all changes of a database, so it takes neither \"table\" nor \"from\".");
-        }
-
+        var database = request.Database.Value;
         access.Require(request.Database);
         var token = access.BeginChange().Token ?? "none";
 

@@ -12,23 +12,11 @@ internal sealed record ChangesRequest(DatabaseName Database, IReadOnlyList<strin
     /// <summary>The header that browsers send when they reconnect.</summary>
     public const string LastEventId = "Last-Event-ID";
 
-    private static readonly string[] _known = ["database", "table", "from"];
-
-    /// <exception cref="RequestRejectedException">A parameter is unknown or invalid.</exception>
+    /// <exception cref="RequestRejectedException">A parameter is invalid.</exception>
     public static ChangesRequest Read(HttpRequest request)
     {
         var query = request.Query;
-        if (query.Keys.FirstOrDefault(k => !_known.Contains(k, StringComparer.Ordinal)) is { } unknown)
-        {
-            throw StrictJson.Bad($"Unknown parameter \"{unknown}\". Known ones: {string.Join(", ", _known)}.");
-        }
-
-        if (query["database"].Count > 1 || query["from"].Count > 1)
-        {
-            throw StrictJson.Bad("\"database\" and \"from\" can be given only once; \"table\" can be repeated.");
-        }
-
-        var name = query["database"].FirstOrDefault() is { Length: > 0 } given ? given : DatabaseName.Main.Value;
+        var name = query["database"].FirstOrDefault() ?? DatabaseName.Main.Value;
         if (!DatabaseName.TryParse(name, out var database))
         {
             throw StrictJson.Bad($"\"{name}\" is not a valid database name.");

@@ -30,7 +30,10 @@ internal static class HranaEndpoints
 
         // libSQL's clients accept no options in a URL's query.
         MapStreams(routes, "/db/{database}/{consistency}");
-        routes.MapPost("/db/{version}/{operation}", ExplainMissingSlashAsync).IsOpenToAll();
+        routes
+            .MapPost("/db/{version}/{operation}", ExplainMissingSlashAsync)
+            .Accepts(RequestNames.KeyHeader, RequestNames.NamespaceHeader)
+            .IsOpenToAll();
     }
 
     /// <summary>
@@ -57,10 +60,16 @@ internal static class HranaEndpoints
         foreach (var version in (string[])["v2", "v3"])
         {
             routes.MapGet($"{prefix}/{version}", GreetAsync).IsOpenToAll();
-            routes.MapPost($"{prefix}/{version}/pipeline", PipelineAsync).Needs(TokenRole.Read);
+            routes
+                .MapPost($"{prefix}/{version}/pipeline", PipelineAsync)
+                .Accepts(RequestNames.KeyHeader, RequestNames.NamespaceHeader)
+                .Needs(TokenRole.Read);
         }
 
-        routes.MapPost($"{prefix}/v3/cursor", CursorAsync).Needs(TokenRole.Read);
+        routes
+            .MapPost($"{prefix}/v3/cursor", CursorAsync)
+            .Accepts(RequestNames.KeyHeader, RequestNames.NamespaceHeader)
+            .Needs(TokenRole.Read);
     }
 
     /// <summary>
@@ -195,6 +204,16 @@ internal static class HranaEndpoints
             using var document = HranaJson.Parse(bytes);
             var (database, request) = (DatabaseOf(context), HranaRequest.Of(context, memory));
             request.Access.Require(database);
+
+            // The protocol allows unknown members, but a client that sends these relies on their meaning in DistDb's own API.
+            if ((HranaJson.Member(document.RootElement, "database") ?? HranaJson.Member(document.RootElement, "id")) is not null)
+            {
+                throw new HranaException(
+                    "libSQL's protocol has neither \"database\" nor \"id\" in its body. Nothing was done; use a URL that begins with "
+                        + $"/db/<name>, and the header {RequestNames.KeyHeader}."
+                );
+            }
+
             await handle(bytes, document.RootElement, database, request);
         }
         catch (HranaException e)
@@ -220,6 +239,13 @@ internal static class HranaEndpoints
         var closes = types.Contains("close");
         var lastStatement = types.TakeWhile(t => t != "close").ToList().FindLastIndex(t => t is "execute" or "batch" or "sequence");
         var results = new ItemResult[items.Count];
+
+        // The first item is parsed before it runs anyway.
+        for (var i = 1; i < items.Count; i++)
+        {
+            RequireWellFormed(items[i], types[i]);
+        }
+
         for (var i = 0; i < items.Count; i++)
         {
             if (i == 2 && types is ["batch", "get_autocommit", "close"])
@@ -228,7 +254,17 @@ internal static class HranaEndpoints
             }
 
             var item = request.At(i) with { EndsStream = closes && i == lastStatement, HasLaterItems = i < lastStatement };
-            results[i] = await RunAsync(items[i], types[i], exchange, item);
+            try
+            {
+                results[i] = await RunAsync(items[i], types[i], exchange, item);
+            }
+            catch (HranaException e) when (types.Take(i).Any(type => type is "execute" or "batch" or "sequence"))
+            {
+                // A stored text is unknown. The client must learn what the earlier items have committed, and the later ones must not run.
+                results[i] = new(e.Failure);
+                exchange.Stream.Reset();
+                exchange.IsClosed = true;
+            }
         }
 
         var baton = await exchange.EndAsync();
@@ -274,6 +310,24 @@ internal static class HranaEndpoints
         }
     }
 
+    /// <summary>Parses a request of a pipeline without executing it.</summary>
+    /// <exception cref="HranaException">It is malformed.</exception>
+    private static void RequireWellFormed(JsonElement item, string type) =>
+        _ = type switch
+        {
+            "execute" => HranaJson.ReadStatement(HranaJson.Member(item, "stmt"), stream: null),
+            "batch" => HranaJson.ReadBatch(HranaJson.Member(item, "batch"), stream: null),
+            "sequence" or "describe" => HranaJson.ReadSql(item, stream: null),
+            "store_sql" => (SqlIdOf(item), HranaJson.Text(HranaJson.Member(item, "sql"), "sql")),
+            "close_sql" => SqlIdOf(item),
+            "close" or "get_autocommit" => (object?)null,
+            _ => throw UnknownType(type),
+        };
+
+    private static int SqlIdOf(JsonElement item) => HranaJson.Int(HranaJson.Member(item, "sql_id"), "sql_id");
+
+    private static HranaException UnknownType(string type) => new($"Unknown request type \"{type}\". Nothing was done.");
+
     /// <summary>Executes a request of a pipeline.</summary>
     private static async Task<ItemResult> RunAsync(JsonElement item, string type, Exchange exchange, HranaRequest request)
     {
@@ -292,10 +346,7 @@ internal static class HranaEndpoints
                 return default;
             case "execute":
             {
-                var statement = HranaJson.ReadStatement(
-                    HranaJson.Member(item, "stmt") ?? throw new HranaException("\"execute\" must have a \"stmt\"."),
-                    stream
-                );
+                var statement = HranaJson.ReadStatement(HranaJson.Member(item, "stmt"), stream);
                 var (result, failure) = await stream.ExecuteAsync(statement, request);
                 failure ??= stream.FindAbandonedTransaction(request);
                 var (wantRows, elapsedMs) = (statement.WantRows, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
@@ -332,18 +383,18 @@ internal static class HranaEndpoints
 
             case "store_sql":
                 var refusal = stream.StoreSql(
-                    HranaJson.Int(HranaJson.Member(item, "sql_id"), "sql_id"),
+                    SqlIdOf(item),
                     HranaJson.Text(HranaJson.Member(item, "sql"), "sql"),
                     request.MayCommitElsewhere
                 );
                 return new(refusal is null ? null : request.Keep(refusal));
             case "close_sql":
-                stream.CloseSql(HranaJson.Int(HranaJson.Member(item, "sql_id"), "sql_id"));
+                stream.CloseSql(SqlIdOf(item));
                 return default;
             case "get_autocommit":
                 return new(null, IsAutocommit: stream.IsAutocommit);
             default:
-                throw new HranaException($"Unknown request type \"{type}\".");
+                throw UnknownType(type);
         }
     }
 
@@ -441,10 +492,20 @@ internal static class HranaEndpoints
         }
     }
 
-    private static DatabaseName DatabaseOf(HttpContext context) =>
-        context.Request.RouteValues["database"] is not string name ? DatabaseName.Main
-        : DatabaseName.TryParse(name, out var database) ? database
-        : throw new HranaException($"\"{name}\" is not a valid database name.");
+    private static DatabaseName DatabaseOf(HttpContext context)
+    {
+        var (inPath, inHeader) = (
+            context.Request.RouteValues["database"] as string,
+            (string?)context.Request.Headers[RequestNames.NamespaceHeader]
+        );
+        var name = inPath ?? inHeader ?? DatabaseName.Main.Value;
+        return !name.Equals(inHeader ?? name, StringComparison.OrdinalIgnoreCase)
+                ? throw new HranaException(
+                    $"The URL and the header {RequestNames.NamespaceHeader} name different databases. Nothing was done; remove one of them."
+                )
+            : DatabaseName.TryParse(name, out var database) ? database
+            : throw new HranaException($"\"{name}\" is not a valid database name.");
+    }
 
     private static Task RefuseAsync(HttpContext context, Failure failure) => RefuseAsync(context, HranaFailure.Of(failure));
 

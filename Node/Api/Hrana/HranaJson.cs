@@ -19,7 +19,14 @@ internal static class HranaJson
     {
         // A document checks its strings only when they are read, which may be after the first statements were executed.
         StrictJson.ReadBody(body, Check);
-        return JsonDocument.Parse(body);
+        try
+        {
+            return JsonDocument.Parse(body, new() { AllowDuplicateProperties = false });
+        }
+        catch (JsonException)
+        {
+            throw new HranaException("An object in the body has the same member twice. Nothing was done; remove one of them.");
+        }
 
         static bool Check(ReadOnlySpan<byte> json)
         {
@@ -42,23 +49,23 @@ internal static class HranaJson
     }
 
     /// <summary>Reads the text of one or several statements; null as for <see cref="HranaStream.FindSql"/>.</summary>
-    public static string? ReadSql(JsonElement element, HranaStream stream)
+    /// <param name="stream">Provides the stored texts; null to check only the form of the element.</param>
+    public static string? ReadSql(JsonElement element, HranaStream? stream)
     {
         if (Member(element, "sql") is { } sql)
         {
             return Text(sql, "sql");
         }
 
-        return Member(element, "sql_id") is { } id
-            ? stream.FindSql(Int(id, "sql_id"))
-            : throw new HranaException("A statement must have \"sql\" or \"sql_id\".");
+        var id = Int(Member(element, "sql_id") ?? throw new HranaException("A statement must have \"sql\" or \"sql_id\"."), "sql_id");
+        return stream?.FindSql(id);
     }
 
-    public static HranaStatement ReadStatement(JsonElement element, HranaStream stream)
+    public static HranaStatement ReadStatement(JsonElement? statement, HranaStream? stream)
     {
-        if (element.ValueKind != JsonValueKind.Object)
+        if (statement is not { ValueKind: JsonValueKind.Object } element)
         {
-            throw new HranaException("\"stmt\" must be an object.");
+            throw new HranaException("\"stmt\" is missing, or is not an object.");
         }
 
         List<SqlValue> positional = [.. Items(element, "args").Select(ReadValue)];
@@ -90,7 +97,9 @@ internal static class HranaJson
         try
         {
             return new(
-                new(sql, named.Count > 0 ? StatementParameters.FromNamed(named) : StatementParameters.FromPositional(positional)),
+                NumberedParameters.Arrange(
+                    new(sql, named.Count > 0 ? StatementParameters.FromNamed(named) : StatementParameters.FromPositional(positional))
+                ),
                 wantRows
             );
         }
@@ -100,15 +109,13 @@ internal static class HranaJson
         }
     }
 
-    public static List<HranaStep> ReadBatch(JsonElement? batch, HranaStream stream)
+    public static List<HranaStep> ReadBatch(JsonElement? batch, HranaStream? stream)
     {
         var steps = new List<HranaStep>();
         foreach (var step in Items(batch ?? throw new HranaException("\"batch\" is missing."), "steps"))
         {
             var condition = Member(step, "condition") is { } c ? ReadCondition(c, steps.Count, 0) : null;
-            steps.Add(
-                new(condition, ReadStatement(Member(step, "stmt") ?? throw new HranaException("A step must have a \"stmt\"."), stream))
-            );
+            steps.Add(new(condition, ReadStatement(Member(step, "stmt"), stream)));
         }
 
         return steps;

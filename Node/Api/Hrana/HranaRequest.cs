@@ -1,3 +1,6 @@
+using System.Security.Cryptography;
+using System.Text;
+using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
@@ -17,9 +20,6 @@ internal sealed record HranaRequest(
     CancellationToken Cancellation
 )
 {
-    /// <summary>The header with a request's <see cref="Key"/>.</summary>
-    public const string KeyHeader = "Idempotency-Key";
-
     /// <summary>Leaves room for a <see cref="Position"/> in the key of a write.</summary>
     private const int KeyLengthMax = 64;
 
@@ -30,7 +30,12 @@ internal sealed record HranaRequest(
     public string? Key { get; init; }
 
     /// <summary>The idempotency key for a write or transaction that begins at the current statement, or null.</summary>
-    public string? StatementKey => Key is null ? null : Key + Position;
+    /// <remarks>If the request has a <see cref="NumberedId"/>, each position gets a session of its own, with the same number.</remarks>
+    public string? StatementKey =>
+        Key is null ? null
+        : NumberedId.TryParse(Key, out var id)
+            ? (id with { Session = new(SHA256.HashData(Encoding.UTF8.GetBytes($"{id.Session}{Position}")).AsSpan(0, 16)) }).ToString()
+        : Key + Position;
 
     /// <summary>Whether another attempt of this request may commit writes.</summary>
     public bool MayCommitElsewhere => Key is not null && Access.Role >= TokenRole.Write;
@@ -74,12 +79,13 @@ internal sealed record HranaRequest(
         var isConcurrent = levels.Remove("concurrent");
         return new(access, access.Client, BearerToken.Of(context.Request), memory, context.RequestAborted)
         {
-            Key = context.Request.Headers[KeyHeader] switch
+            Key = context.Request.Headers[RequestNames.KeyHeader] switch
             {
                 [] => null,
                 [{ Length: > 0 and <= KeyLengthMax } key] when !key.Contains('/') => key,
                 _ => throw new HranaException(
-                    $"A request can have one {KeyHeader} of 1 to {KeyLengthMax} characters, without a slash. Nothing was done."
+                    $"A request can have one {RequestNames.KeyHeader} of 1 to {KeyLengthMax} characters, without a slash. "
+                        + "Nothing was done."
                 ),
             },
             IsConcurrent = isConcurrent,

@@ -1,4 +1,5 @@
 using DistDb.Data.Core;
+using DistDb.Node.Api.Pipeline;
 
 namespace DistDb.Node.Api.Hrana;
 
@@ -74,7 +75,7 @@ internal static class RepeatableBatch
 
     private static HranaException Refuse(string what, string advice) =>
         new(
-            $"A request with an {HranaRequest.KeyHeader} cannot {what}, because a retry could then commit a write twice. An open "
+            $"A request with an {RequestNames.KeyHeader} cannot {what}, because a retry could then commit a write twice. An open "
                 + $"transaction was rolled back, but earlier commits remain. {advice}"
         );
 }

@@ -45,6 +45,7 @@ internal static class StatelessEndpoints
                         InNewStream(context, run)
                     )
                 )
+                .Accepts(RequestNames.KeyHeader, RequestNames.NamespaceHeader)
                 .Needs(TokenRole.Read);
     }
 
@@ -97,7 +98,7 @@ internal static class StatelessEndpoints
 
     private static async Task<Writer> ExecuteAsync(JsonElement body, HranaStream stream, HranaRequest request)
     {
-        var statement = HranaJson.ReadStatement(HranaJson.Member(body, "stmt") ?? throw new HranaException("\"stmt\" is missing."), stream);
+        var statement = HranaJson.ReadStatement(HranaJson.Member(body, "stmt"), stream);
         var (result, failure) = await stream.ExecuteAsync(statement, request);
         failure ??= stream.FindAbandonedTransaction(request);
         await stream.SettleAsync(request);
@@ -182,13 +183,15 @@ internal static class StatelessEndpoints
         var sql = HranaJson.Text(HranaJson.Member(element, "q"), "q");
         try
         {
-            return new(
-                sql,
-                HranaJson.Member(element, "params") is { ValueKind: JsonValueKind.Object } named
-                    ? StatementParameters.FromNamed([
-                        .. named.EnumerateObject().Select(p => KeyValuePair.Create(p.Name, ReadValue(p.Value))),
-                    ])
-                    : StatementParameters.FromPositional([.. HranaJson.Items(element, "params").Select(ReadValue)])
+            return NumberedParameters.Arrange(
+                new(
+                    sql,
+                    HranaJson.Member(element, "params") is { ValueKind: JsonValueKind.Object } named
+                        ? StatementParameters.FromNamed([
+                            .. named.EnumerateObject().Select(p => KeyValuePair.Create(p.Name, ReadValue(p.Value))),
+                        ])
+                        : StatementParameters.FromPositional([.. HranaJson.Items(element, "params").Select(ReadValue)])
+                )
             );
         }
         catch (ArgumentException e)

@@ -16,8 +16,8 @@ internal static class ActivityEndpoints
 {
     public static void Map(IEndpointRouteBuilder routes)
     {
-        routes.MapGet("/activity", ListAsync).Needs(TokenRole.Read);
-        routes.MapDelete("/activity/{id}", CancelAsync).Needs(TokenRole.Read).IsAudited();
+        routes.MapGet("/activity", ListAsync).Accepts("local").Needs(TokenRole.Read);
+        routes.MapDelete("/activity/{id}", CancelAsync).Accepts("local").Needs(TokenRole.Read).IsAudited();
     }
 
     private static async Task<IResult> ListAsync(HttpContext context, ClusterTopology topology, NodeActivity activity, ClusterPoll poll) =>

@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Tls;
@@ -26,7 +27,7 @@ internal sealed class ClusterPoll(ClusterTopology topology, RequestTimeouts time
     private readonly NodeHttpClient _http = new(tls);
 
     /// <summary>Whether a request is for this node only.</summary>
-    public static bool IsLocal(HttpContext context) => context.Request.Query.ContainsKey(Local);
+    public static bool IsLocal(HttpContext context) => QueryFlag.Read(context.Request, Local) == true;
 
     /// <summary>Marks a request that is forwarded, so that it is not forwarded again.</summary>
     public static void MakeLocal(HttpContext context) => context.Request.QueryString = new($"?{Local}");

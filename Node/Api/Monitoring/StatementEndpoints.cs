@@ -23,7 +23,7 @@ internal static class StatementEndpoints
 
     public static void Map(IEndpointRouteBuilder routes)
     {
-        routes.MapGet("/statements", ListAsync).Needs(TokenRole.Read);
+        routes.MapGet("/statements", ListAsync).Accepts("local").Needs(TokenRole.Read);
         routes.MapPost("/statements/plan", ExplainAsync).Needs(TokenRole.Read);
     }
 

@@ -1,3 +1,4 @@
+using DistDb.Node.Api.Pipeline;
 using Microsoft.Extensions.Primitives;
 using Microsoft.Net.Http.Headers;
 
@@ -21,7 +22,7 @@ internal static class AnswerFormat
 
     /// <summary>Whether the URL has the parameters <c>pretty</c> and <c>objects</c>. Most URLs have none, and are not parsed.</summary>
     public static (bool IsPretty, bool AsObjects) JsonOptionsOf(HttpRequest request) =>
-        request.QueryString.HasValue ? (request.Query.ContainsKey("pretty"), request.Query.ContainsKey("objects")) : default;
+        request.QueryString.HasValue ? (QueryFlag.Read(request, "pretty") == true, QueryFlag.Read(request, "objects") == true) : default;
 
     private static double Quality(IList<MediaTypeHeaderValue> accept, MediaTypeHeaderValue type) =>
         accept

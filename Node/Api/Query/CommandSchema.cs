@@ -54,10 +54,10 @@ internal sealed record CommandSchema(CommandKind Kind, string Name, params IRead
     private static string Names => string.Join(", ", _byName.Values.Select(f => f.Name));
 
     /// <summary>Finds a command by its name.</summary>
-    /// <param name="name">The name, not case sensitive; null if the request has none.</param>
+    /// <param name="name">The name, not case sensitive; null for the default, <c>run</c>.</param>
     /// <exception cref="RequestRejectedException">There is no such command.</exception>
     public static CommandSchema Find(string? name) =>
-        name is null ? throw StrictJson.Bad($"\"command\" is missing; use \"exec\" to write or \"query\" to read. All commands: {Names}.")
+        name is null ? Of(CommandKind.Run)
         : _byName.TryGetValue(name, out var form) ? form
         : throw StrictJson.Bad($"Unknown command \"{name}\"; use \"exec\" to write or \"query\" to read. All commands: {Names}.");
 

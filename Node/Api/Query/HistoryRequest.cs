@@ -12,16 +12,9 @@ internal static class HistoryRequest
     private const int LimitDefault = 100;
     private const int LimitMax = 10_000;
 
-    private static readonly string[] _known = ["database", "table", "node", "operation", "contains", "since", "limit", "objects", "pretty"];
-
-    /// <exception cref="RequestRejectedException">A filter is unknown or invalid.</exception>
+    /// <exception cref="RequestRejectedException">A filter is invalid.</exception>
     public static QueryRequest Read(IQueryCollection query)
     {
-        if (query.Keys.FirstOrDefault(k => !_known.Contains(k, StringComparer.Ordinal)) is { } unknown)
-        {
-            throw StrictJson.Bad($"Unknown parameter \"{unknown}\". Known ones: {string.Join(", ", _known)}.");
-        }
-
         List<string> conditions = [];
         List<SqlValue> values = [];
         AddText("database", "\"database\" = ? COLLATE NOCASE");
@@ -49,10 +42,7 @@ internal static class HistoryRequest
             Statements = [new($"SELECT * FROM queries {where}ORDER BY id DESC LIMIT ?", StatementParameters.FromPositional(values))],
         };
 
-        string? Find(string name) =>
-            query[name] is not { Count: > 0 } found ? null
-            : found.Count == 1 ? found[0]
-            : throw StrictJson.Bad($"\"{name}\" is given {found.Count} times; it can be given only once.");
+        string? Find(string name) => query[name];
 
         void Add(string condition, SqlValue value)
         {

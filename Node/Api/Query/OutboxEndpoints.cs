@@ -23,9 +23,19 @@ internal static class OutboxEndpoints
     public static void Map(IEndpointRouteBuilder routes)
     {
         // A node that has started without a majority does not know whether there are tokens, and then accepts offline writes too.
-        routes.MapGet("/outbox", List).Needs(TokenRole.Write, isLocalRead: _ => true);
-        routes.MapPost("/outbox/retry", Retry).Needs(TokenRole.Write, isLocalRead: _ => true).IsAudited();
-        routes.MapPost("/outbox/discard", Discard).Needs(TokenRole.Write, isLocalRead: _ => true).IsAudited();
+        routes.MapGet("/outbox", List).Accepts("database", "id", "state", "limit").Needs(TokenRole.Write, isLocalRead: _ => true);
+        routes
+            .MapPost("/outbox/retry", Retry)
+            .Accepts("database", "id", "all", "accept_keys", "accept_schema", "take_over")
+            .HasNoBody()
+            .Needs(TokenRole.Write, isLocalRead: _ => true)
+            .IsAudited();
+        routes
+            .MapPost("/outbox/discard", Discard)
+            .Accepts("database", "id", "all")
+            .HasNoBody()
+            .Needs(TokenRole.Write, isLocalRead: _ => true)
+            .IsAudited();
     }
 
     private static IResult List(
@@ -37,7 +47,7 @@ internal static class OutboxEndpoints
     )
     {
         using var slot = gates.Requests.Enter(context);
-        var parameters = ReadParameters(context, offline, directory, "database", "id", "state", "limit");
+        var parameters = ReadParameters(context, offline, directory);
         var database = parameters.ContainsKey("database") ? DatabaseOf(context, parameters) : null;
         var (id, state) = (parameters.GetValueOrDefault("id"), parameters.GetValueOrDefault("state"));
         var limit = DefaultLimit;
@@ -82,7 +92,7 @@ internal static class OutboxEndpoints
 
     private static IResult Retry(HttpContext context, Authority authority, OfflineService offline, TokenDirectory directory)
     {
-        var parameters = ReadParameters(context, offline, directory, "database", "id", "all", "accept_keys", "accept_schema", "take_over");
+        var parameters = ReadParameters(context, offline, directory);
         var (database, id, acceptsKeys) = (DatabaseOf(context, parameters), IdOf(parameters), IsSet(parameters, "accept_keys"));
         var (access, takesOver, acceptsSchema) = (
             ClientAccess.Of(context),
@@ -133,7 +143,7 @@ internal static class OutboxEndpoints
 
     private static IResult Discard(HttpContext context, OfflineService offline, TokenDirectory directory)
     {
-        var parameters = ReadParameters(context, offline, directory, "database", "id", "all");
+        var parameters = ReadParameters(context, offline, directory);
         var (database, id, access) = (DatabaseOf(context, parameters), IdOf(parameters), ClientAccess.Of(context));
         _ = access.BeginChange();
         return Answer(offline.Outbox.Discard(database, id, SeesOrphans(access)));
@@ -142,21 +152,10 @@ internal static class OutboxEndpoints
     private static IResult Answer(Failure? failure) => failure is null ? Results.NoContent() : Problem.ToResult(failure);
 
     /// <summary>Also rejects the request if this node has no data, and so cannot know whether the client needs a token.</summary>
-    private static Dictionary<string, string> ReadParameters(
-        HttpContext context,
-        OfflineService offline,
-        TokenDirectory directory,
-        params string[] known
-    ) =>
+    private static Dictionary<string, string> ReadParameters(HttpContext context, OfflineService offline, TokenDirectory directory) =>
         directory.Current is null && !ClientAccess.Of(context).IsApplication && offline.Refusal is { } refusal
             ? throw new RequestRejectedException(refusal)
-            : context.Request.Query.ToDictionary(
-                parameter => parameter.Key,
-                parameter =>
-                    known.Contains(parameter.Key) && parameter.Value is [{ } value]
-                        ? value
-                        : throw Bad($"The parameter \"{parameter.Key}\" is unknown or repeated; use {string.Join(", ", known)}")
-            );
+            : context.Request.Query.ToDictionary(parameter => parameter.Key, parameter => parameter.Value.ToString());
 
     private static bool IsSet(Dictionary<string, string> parameters, string name) =>
         parameters.GetValueOrDefault(name) switch

@@ -31,10 +31,22 @@ internal sealed class QueryEndpoint(
     {
         // Not a parameter of the handlers, which would need a service scope for each request. Not now, because it opens the node's files.
         var endpoint = new Lazy<QueryEndpoint>(routes.ServiceProvider.GetRequiredService<QueryEndpoint>);
-        routes.MapPost("/query", context => endpoint.Value.HandleAsync(context, Parse)).Needs(TokenRole.Read);
-        routes.MapPost("/", context => endpoint.Value.HandleAsync(context, ParseAtRoot)).Needs(TokenRole.Read);
-        routes.MapGet("/writes/{id}", (HttpContext context, string id) => endpoint.Value.FindWriteAsync(context, id)).Needs(TokenRole.Read);
-        routes.MapGet("/history", context => endpoint.Value.HistoryAsync(context)).Needs(TokenRole.Read);
+        routes
+            .MapPost("/query", context => endpoint.Value.HandleAsync(context, Parse))
+            .Accepts("objects", "pretty", RequestNames.KeyHeader)
+            .Needs(TokenRole.Read);
+        routes
+            .MapPost("/", context => endpoint.Value.HandleAsync(context, ParseAtRoot))
+            .Accepts("objects", "pretty", RequestNames.KeyHeader, RequestNames.NamespaceHeader)
+            .Needs(TokenRole.Read);
+        routes
+            .MapGet("/writes/{id}", (HttpContext context, string id) => endpoint.Value.FindWriteAsync(context, id))
+            .Accepts("database", "objects", "pretty")
+            .Needs(TokenRole.Read);
+        routes
+            .MapGet("/history", context => endpoint.Value.HistoryAsync(context))
+            .Accepts("database", "table", "node", "operation", "contains", "since", "limit", "objects", "pretty")
+            .Needs(TokenRole.Read);
     }
 
     private async Task HandleAsync(HttpContext context, RequestBody.Parser<(QueryRequest?, byte[]?)> parse)
@@ -48,9 +60,18 @@ internal sealed class QueryEndpoint(
         await (
             request is null
                 ? StatelessEndpoints.ServeStatementsAsync(context, statements!, memory)
-                : ServeAsync(context, request, memory, started)
+                : ServeAsync(context, WithHeaders(request, context.Request.Headers), memory, started)
         );
     }
+
+    private static QueryRequest WithHeaders(QueryRequest request, IHeaderDictionary headers) =>
+        headers[RequestNames.KeyHeader] switch
+        {
+            _ when headers.ContainsKey(RequestNames.NamespaceHeader) => throw RequestNames.UnusedNamespace(),
+            [] => request,
+            [var key] when (request.Id ?? key) == key => request with { Id = RequestFields.RequireValidId(key) },
+            _ => throw StrictJson.Bad($"The values of {RequestNames.KeyHeader} and \"id\" differ. Nothing was done; send only one."),
+        };
 
     private static (QueryRequest?, byte[]?) Parse(ReadOnlySpan<byte> body) => (QueryRequestParser.Parse(body), null);
 

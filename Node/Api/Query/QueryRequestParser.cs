@@ -286,7 +286,21 @@ internal static class QueryRequestParser
             ReferenceParser.RequireRepeatable(sql, $"{where}.expected_rows");
         }
 
-        return new(sql, parameters ?? StatementParameters.None) { ExpectedRows = expectedRows, References = references.ToArray() };
+        return Arrange(new(sql, parameters ?? StatementParameters.None) { ExpectedRows = expectedRows, References = references.ToArray() });
+    }
+
+    /// <inheritdoc cref="NumberedParameters.Arrange" path="/summary"/>
+    /// <exception cref="RequestRejectedException">The numbers of its parameters do not match its values.</exception>
+    public static Statement Arrange(Statement statement)
+    {
+        try
+        {
+            return NumberedParameters.Arrange(statement);
+        }
+        catch (ArgumentException e)
+        {
+            throw StrictJson.Bad(e.Message);
+        }
     }
 
     /// <param name="earlier">The statements that parameters may refer to; null if references are not allowed.</param>

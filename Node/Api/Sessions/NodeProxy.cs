@@ -25,7 +25,13 @@ internal sealed class NodeProxy(ClusterTopology topology, TlsStore tls) : IDispo
     private const int AnswerBytesMax = 1 << 20;
 
     /// <summary>Request headers to send to the owner.</summary>
-    private static readonly string[] _forwarded = [HeaderNames.Authorization, TransactionEndpoints.ViaHeader, Hrana.HranaRequest.KeyHeader];
+    private static readonly string[] _forwarded =
+    [
+        HeaderNames.Authorization,
+        TransactionEndpoints.ViaHeader,
+        RequestNames.KeyHeader,
+        RequestNames.NamespaceHeader,
+    ];
 
     /// <summary>Response headers to return to the client.</summary>
     private static readonly string[] _passedOn = [AnswerHeaders.Index, AnswerHeaders.Node, HeaderNames.RetryAfter];

@@ -32,9 +32,10 @@ internal sealed class TransactionEndpoints(
     {
         // Not now, because it opens the node's files.
         var endpoints = new Lazy<TransactionEndpoints>(routes.ServiceProvider.GetRequiredService<TransactionEndpoints>);
-        routes.MapPost("/transactions", context => endpoints.Value.BeginAsync(context)).Needs(TokenRole.Read);
+        routes.MapPost("/transactions", context => endpoints.Value.BeginAsync(context)).Accepts("objects", "pretty").Needs(TokenRole.Read);
         routes
             .MapPost("/transactions/{id}", (HttpContext context, string id) => endpoints.Value.ContinueAsync(context, id))
+            .Accepts("objects", "pretty")
             .Needs(TokenRole.Read);
     }
 

@@ -34,6 +34,7 @@ internal static class HealthEndpoints
                 .MapGet(path, (HttpContext context, HealthCheckService checks, NodeMonitor monitor) =>
                     AnswerAsync(Live, context, checks, monitor)
                 )
+                .Accepts("verbose")
                 .IsOpenToAll();
         }
 
@@ -41,6 +42,7 @@ internal static class HealthEndpoints
             .MapGet("/health/ready", (HttpContext context, HealthCheckService checks, NodeMonitor monitor) =>
                 AnswerAsync(Ready, context, checks, monitor)
             )
+            .Accepts("verbose")
             .IsOpenToAll();
     }
 
@@ -58,7 +60,7 @@ internal static class HealthEndpoints
                     : monitor.View.Repair is not null ? "repairing"
                     : "not_ready",
                 mayKnow && problems.Count > 0 ? string.Join(' ', problems) : null,
-                mayKnow && context.Request.Query.ContainsKey("verbose")
+                mayKnow && QueryFlag.Read(context.Request, "verbose") == true
                     ?
                     [
                         .. report.Entries.Select(e => new HealthCheckStatus(

@@ -16,7 +16,7 @@ internal static class StatusEndpoints
     {
         routes.MapGet("/status", Status).Needs(TokenRole.Read);
         routes.MapGet("/cluster", Cluster).Needs(TokenRole.Read);
-        routes.MapGet("/cluster/samples", Samples).Needs(TokenRole.Read);
+        routes.MapGet("/cluster/samples", Samples).Accepts("after_ms").Needs(TokenRole.Read);
     }
 
     private static JsonHttpResult<SamplesAnswer> Samples(HttpContext context, ClusterSamples samples, ClusterTopology topology)

@@ -26,8 +26,9 @@ internal static class ConsoleEndpoints
     public static void Map(IEndpointRouteBuilder routes)
     {
         // The page must load before a user can sign in. It contains no information about the cluster.
-        routes.MapGet("/", Root).IsOpenToAll();
-        routes.MapGet("/assets/{name}", Asset).IsOpenToAll();
+        // Mail programs and proxies add parameters to links, which cannot change the meaning of a static file.
+        routes.MapGet("/", Root).Accepts("*").IsOpenToAll();
+        routes.MapGet("/assets/{name}", Asset).Accepts("*").IsOpenToAll();
     }
 
     private static ContentHttpResult Root(HttpContext context, ClusterTopology topology)

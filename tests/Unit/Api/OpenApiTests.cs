@@ -72,6 +72,32 @@ public sealed partial class OpenApiTests
     }
 
     [Fact]
+    public async Task Documented_query_parameters_match_those_that_the_routes_accept()
+    {
+        var folder = Directory.CreateTempSubdirectory("distdb-routes-");
+        await using var app = NodeProcess.Build(TestSettings.In(folder.FullName));
+        var accepted = ((IEndpointRouteBuilder)app)
+            .DataSources.SelectMany(source => source.Endpoints)
+            .Cast<RouteEndpoint>()
+            .SelectMany(RequestNames.ParametersOf, (e, name) =>
+                $"{e.Metadata.GetRequiredMetadata<HttpMethodMetadata>().HttpMethods[0]} "
+                + $"{Constraints().Replace("/" + e.RoutePattern.RawText!.TrimStart('/'), "}")} {name}"
+            );
+        var shared = _document.GetProperty("components").GetProperty("parameters");
+        var documented = Operations()
+            .Where(o => HasProperty(o.Operation, "parameters"))
+            .SelectMany(o =>
+                o.Operation.GetProperty("parameters")
+                    .EnumerateArray()
+                    .Select(p => HasProperty(p, "$ref") ? shared.GetProperty(Text(p, "$ref").Split('/')[^1]) : p)
+                    .Where(p => Text(p, "in") == "query")
+                    .Select(p => $"{o.Name} {Text(p, "name")}")
+            );
+        documented.Should().BeEquivalentTo(accepted);
+        folder.Delete(recursive: true);
+    }
+
+    [Fact]
     public void Operations_have_a_unique_id_and_a_summary()
     {
         Operations().Select(o => Text(o.Operation, "operationId")).Should().OnlyHaveUniqueItems();

@@ -34,7 +34,7 @@ internal sealed class HostileSession(Tenant tenant, IReadOnlyList<HttpClient> ht
         ["queued"] = s => s.RepeatAsync(8, s.QueueAsync),
         ["batch"] = s =>
             s.PostAsync(
-                s.Pick("/query", "/query?rows=objects"),
+                s.Pick("/query", "/query?objects"),
                 new
                 {
                     command = "exec",
@@ -142,7 +142,7 @@ internal sealed class HostileSession(Tenant tenant, IReadOnlyList<HttpClient> ht
 
     private Task<string?> RunAsync(string query, params object[] values) =>
         PostAsync(
-            Pick("/query", "/query?rows=objects"),
+            Pick("/query", "/query?objects"),
             new
             {
                 command = "run",
@@ -264,7 +264,7 @@ internal sealed class HostileSession(Tenant tenant, IReadOnlyList<HttpClient> ht
                 }
             ),
             (
-                "/query?rows=objects",
+                "/query?objects",
                 new
                 {
                     command = "run",

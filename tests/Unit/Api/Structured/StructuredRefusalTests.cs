@@ -85,7 +85,7 @@ public sealed class StructuredRefusalTests
     [InlineData("""{"command":"create_table","table":"t","columns":{"":"int"}}""", "empty")]
     [InlineData("""{"command":"create_table","table":"t","columns":{"a":"int references \"\""}}""", "empty")]
     [InlineData("""{"command":"drop_table","table":"t","columns":["a"]}""", "\"columns\" is not valid for")]
-    [InlineData("""{"table":"t","data":{"a":1}}""", "\"command\" is missing")]
+    [InlineData("""{"table":"t","data":{"a":1}}""", "not valid for command \"run\"")]
     [InlineData("""{"data":{"a":1},"command":"insert","table":"t","id":""}""", "\"id\"")]
     [InlineData("""{"command":"truncate","table":"t"}""", "Unknown command \"truncate\"")]
     public void Invalid_structured_commands_are_rejected(string body, string named)
