@@ -10,6 +10,12 @@ const unsentCodes = new Set(['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_
 /** The pause after all nodes have failed. An election takes about as long. */
 const pauseMs = 200;
 
+/** Copies of a process that were restored from one snapshot must not continue the same sessions. Their clocks jump ahead. */
+const sessionIdleMaxMs = 10_000;
+
+/** Streams whose clients have abandoned them never end, so only this many open ones are remembered. */
+const openStreamsMax = 10_000;
+
 /** How long a request that has failed in another cluster asks `servers` for its database. They may be gone. */
 const searchTimeoutMs = 2_000;
 
@@ -91,15 +97,37 @@ export function createFetch({
     }
   }
 
+  // The keys are numbered within sessions, so a database stores a few rows for each concurrent request instead of one for each write. A
+  // session has one request at a time. While a stream is open, its sessions are not reused, because its commit may need their keys.
+  const [idleSessions, sessionsOfStreams] = [[], new Map()];
+
+  function takeSession() {
+    const idle = idleSessions.pop();
+    const isFresh = idle && Date.now() - idle.atMs < sessionIdleMaxMs;
+    return isFresh ? { id: idle.id, number: idle.number + 1 } : { id: crypto.randomUUID().replaceAll('-', ''), number: 1 };
+  }
+
+  /** Takes back the sessions of a stream after a final answer. */
+  function releaseSessions(sessions, baton) {
+    if (baton === undefined) {
+      sessions.forEach(session => idleSessions.push({ ...session, atMs: Date.now() }));
+    } else if (sessionsOfStreams.set(baton, sessions).size > openStreamsMax) {
+      sessionsOfStreams.delete(sessionsOfStreams.keys().next().value);
+    }
+  }
+
   return async (input, init) => {
     // Some versions of the client pass the Request of another library, so only its common members are used.
     const request = typeof input === 'string' || input instanceof URL ? new Request(input, init) : input;
     const { origin, pathname, search } = new URL(request.url);
     checkEncryption('url', origin, 'servers', home.origins[0]);
-    const { body, hasBaton, owner } = readBody(request.method === 'POST' ? await request.text() : undefined);
+    const { body, hasBaton, baton, owner } = readBody(request.method === 'POST' ? await request.text() : undefined);
     const headers = new Headers([...request.headers]);
-    headers.set('idempotency-key', crypto.randomUUID());
-    const database = /^\/db\/([^/]+)/.exec(pathname)?.[1].toLowerCase();
+    const [session, sessions] = [takeSession(), sessionsOfStreams.get(baton) ?? []];
+    sessionsOfStreams.delete(baton);
+    sessions.push(session);
+    headers.set('idempotency-key', `_distdb_${session.id}_${session.number}`);
+    const database = (/^\/db\/([^/]+)/.exec(pathname)?.[1] ?? headers.get('x-namespace'))?.toLowerCase();
     const deadline = performance.now() + timeoutMs;
     let cluster = (hasBaton ? clusters.get(owner) : forwarded.get(database)) ?? home;
     let [first, moveCount, refusalCount] = [cluster.current, 0, 0];
@@ -152,6 +180,10 @@ export function createFetch({
         const suspect = isOutcomeUnknown && answer.errors.find(error => error.code !== 'STREAM_LOST' || !hasBaton);
         if (suspect) {
           throw new FailoverError(true, suspect);
+        }
+
+        if (answer.response.ok && answer.errors.every(error => error.code.startsWith('SQLITE_'))) {
+          releaseSessions(sessions, /^\{"baton":"([^"]+)/.exec(answer.text)?.[1]);
         }
 
         const { status, headers: answerHeaders } = answer.response;
@@ -227,8 +259,8 @@ function readOrigins(option, servers) {
  * gets from other clusters begin with the list of their nodes. Returns that list as `owner`, and the body without it.
  */
 function readBody(text) {
-  const [found, key, owner] = /("baton":\s*")(?:([^" ]+) )?/.exec(text ?? '') ?? [];
-  return { body: owner ? text.replace(found, key) : text, hasBaton: found !== undefined, owner };
+  const [found, key, owner, baton] = /("baton":\s*")(?:([^" ]+) )?(?=([^"]*))/.exec(text ?? '') ?? [];
+  return { body: owner ? text.replace(found, key) : text, hasBaton: found !== undefined, baton, owner };
 }
 
 /**

@@ -85,3 +85,30 @@ test('a node that does not know the token yet is tolerated after the failure of 
   const { status, nodes } = await post();
   assert.deepEqual([status, nodes], [200, ['b1', 'b2', 'b1']]);
 });
+
+test('sequential requests share one session of keys, unless a stream is open or an outcome is unknown', async () => {
+  const keys = [];
+  let answer;
+  const fetch = createFetch({
+    servers: ['http://home'],
+    timeoutMs: 1,
+    fetch: async (_, { headers }) => {
+      keys.push(/^_distdb_([0-9a-f]{32})_(\d+)$/.exec(headers.get('idempotency-key')).slice(1));
+      return answer();
+    },
+  });
+  const post = (baton, next) => {
+    answer = next;
+    return fetch('http://home/v2/pipeline', { method: 'POST', body: JSON.stringify({ baton }) });
+  };
+
+  await post(null, ok());
+  await post(null, ok('open'));
+  await post('open', ok());
+  await assert.rejects(post(null, problem(504, 'outcome_unknown')));
+  await post(null, ok());
+
+  const sessions = [...new Set(keys.map(([session]) => session))];
+  const used = new Set(keys.map(([session, number]) => `${sessions.indexOf(session)}:${number}`));
+  assert.deepEqual([...used], ['0:1', '0:2', '1:1', '1:2', '0:3']);
+});
