@@ -119,7 +119,7 @@ internal sealed class WriteRequests(
             : new QueryOutcome.Ended(result);
     }
 
-    /// <summary>Reports an error for a retry whose results are not stored. An empty result would look like a write without effect.</summary>
+    /// <summary>Reports an error for a retry whose results are not stored. An empty result would suggest that nothing changed.</summary>
     private static async Task<WriteResult> RequireResultsAsync(WriteCommand write, Task<WriteResult> running) =>
         await running is var result && result is WriteResult.Done { Results: [] } && write.Statements.Count > 0
             ? new WriteResult.NotDone(

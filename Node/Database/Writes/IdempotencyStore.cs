@@ -129,8 +129,8 @@ internal sealed class IdempotencyStore(
 
     /// <summary>Looks up a write before it is executed.</summary>
     /// <returns>
-    /// The result of its first execution, which is empty if it was forgotten; an error if the key belongs to another write or to replaced content, or its session has a later
-    /// write; or null if it is new.
+    /// The result of its first execution, which is empty if it was forgotten; an error if the key belongs to another write or to
+    /// replaced content, or its session has a later write; or null if it is new.
     /// </returns>
     public WriteOutcome? Find(WriteCommand command, EntryContext entry)
     {

@@ -23,7 +23,7 @@ internal sealed class EntryClock(NodeId self, MemberDirectory directory, IPeerTr
     private long _steadyOffsetMs = time.GetUtcNow().ToUnixTimeMilliseconds() - time.GetTickMs();
 
     /// <summary>
-    /// See <see cref="WriteBatch.SteadySinceMs"/>; valid after <see cref="Next"/>. A node cannot tell the time before its start from a jump.
+    /// See <see cref="WriteBatch.SteadySinceMs"/>; valid after <see cref="Next"/>. The time before the node's start may be a jump.
     /// </summary>
     public long SteadySinceMs { get; private set; } = time.GetUtcNow().ToUnixTimeMilliseconds();
 
