@@ -42,10 +42,16 @@ internal sealed record WriteBatch(long TimeMs, ulong Seed, IReadOnlyList<LoggedW
     /// </summary>
     public long ChangesBytesMax { get; init; }
 
-    /// <summary>The bytes of idempotency keys that each database keeps, if the leader's disk is small; null for the usual limit.</summary>
+    /// <summary>The bytes of stored results that each database keeps, if the leader's disk is small; null for the usual limit.</summary>
     public long? RememberedBytesMax { get; init; }
 
-    /// <summary>Whether the leader has executed it so quickly that followers may defer it (ADR 62). It has no influence on the effect.</summary>
+    /// <summary>
+    /// The time since which the leader has seen the log's time advance without a jump, in milliseconds since 1970 UTC. Stored from
+    /// <see cref="ProtocolVersion.LastingKeys"/> on.
+    /// </summary>
+    public long SteadySinceMs { get; init; }
+
+    /// <summary>Whether the leader has executed it so quickly that followers may defer it (ADR 62).</summary>
     public bool IsQuick { get; init; }
 
     /// <summary>The lanes that it needs. By default, only that of its writes.</summary>

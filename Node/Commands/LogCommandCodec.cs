@@ -812,6 +812,11 @@ internal static class LogCommandCodec
             writer.WriteSigned(batch.Protocol);
         }
 
+        if (batch.Protocol >= ProtocolVersion.LastingKeys)
+        {
+            writer.WriteSigned(batch.SteadySinceMs);
+        }
+
         if (batch.RememberedBytesMax is { } rememberedBytesMax)
         {
             writer.WriteSigned(rememberedBytesMax);
@@ -885,6 +890,7 @@ internal static class LogCommandCodec
         }
 
         var protocol = (parts & BatchProtocol) != 0 ? ReadProtocol(ref reader) : ProtocolVersion.Unmarked;
+        var steadySinceMs = protocol >= ProtocolVersion.LastingKeys ? reader.ReadSigned() : 0;
         long? rememberedBytesMax = (parts & BatchRemembered) != 0 ? reader.ReadSigned() : null;
         var hasHistory = (parts & BatchHistory) != 0;
         if (isForHistory && !hasHistory)
@@ -913,6 +919,7 @@ internal static class LogCommandCodec
             ChangesBytesMax = changesBytesMax,
             RememberedBytesMax = rememberedBytesMax,
             IsQuick = (parts & BatchQuick) != 0,
+            SteadySinceMs = steadySinceMs,
             Protocol = protocol,
         };
     }

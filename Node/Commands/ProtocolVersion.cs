@@ -67,6 +67,15 @@ internal static class ProtocolVersion
 
     /// <summary>Gate: an entry says whether the leader has executed it quickly, so that followers may defer it (ADR 62).</summary>
     public const int QuickEntries = Release08;
+
+    /// <summary>
+    /// Gate: neither a size limit nor a jump of the clocks deletes an idempotency key. Batches contain
+    /// <see cref="WriteBatch.SteadySinceMs"/> for that purpose.
+    /// </summary>
+    public const int LastingKeys = Release08;
+
+    /// <summary>Gate: a staged backup contains its idempotency keys. An older node would stop if its own file had one of them.</summary>
+    public const int RestoredKeys = Release08;
 }
 
 /// <summary>

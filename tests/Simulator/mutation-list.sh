@@ -49,8 +49,10 @@ mutate pair-forgets-own-commits - Raft/RaftNode.cs 'LastReceived = _log.LastInde
 mutate pair-ignores-announcement - Raft/RaftNode.Reads.cs '!Membership.AnnouncesChange' '(BUG || @)'
 mutate change-not-announced - Raft/MembershipRules.cs '!before.AnnouncesChange' '!BUG && @'
 
-# Broken rules of numbered ids.
-mutate outdated-number-executed 0 Database/Writes/IdempotencyStore.cs 'number > last ? null' '(BUG && number < last) || @'
+# Broken rules of ids.
+mutate outdated-number-executed 0 Database/Writes/IdempotencyStore.cs 'number > last ||' '(BUG && number < last) || @'
+mutate jump-expires-ids - Replication/Writes/EntryClock.cs 'Math.Abs(nextMs - tickMs - _steadyOffsetMs)' '!BUG && @'
+mutate lag-of-ids-not-stored - Database/Writes/IdempotencyStore.cs 'if (clock.HasNewLag' '@ && !BUG'
 
 # Broken rules of the journal and the commit.
 transactions=Replication/Transactions

@@ -19,9 +19,9 @@ internal static class SavedQueryEndpoints
 
     public static void Map(IEndpointRouteBuilder routes)
     {
-        routes.MapGet("/saved-queries", ListAsync).Needs(TokenRole.Read);
+        routes.MapGet("/saved-queries", ListAsync).Accepts("consistency").Needs(TokenRole.Read);
         routes.MapPut("/saved-queries", SaveAsync).Needs(TokenRole.Write);
-        routes.MapDelete("/saved-queries", DeleteAsync).Needs(TokenRole.Write);
+        routes.MapDelete("/saved-queries", DeleteAsync).Accepts("name", "database").Needs(TokenRole.Write);
     }
 
     private static async Task<IResult> ListAsync(HttpContext context, LocalDatabases local)
@@ -63,11 +63,7 @@ internal static class SavedQueryEndpoints
     private static async Task<IResult> DeleteAsync(HttpContext context, ClusterTopology topology, WriteService writes)
     {
         var parameters = context.Request.Query;
-        if (
-            parameters["name"] is not [{ Length: > 0 } name]
-            || parameters["database"].Count > 1
-            || parameters.Keys.Any(k => k is not ("name" or "database"))
-        )
+        if (parameters["name"] is not [{ Length: > 0 } name])
         {
             throw Bad("The parameters must be \"name\", and optionally \"database\": DELETE /saved-queries?name=New+users&database=main");
         }

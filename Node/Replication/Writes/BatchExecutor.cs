@@ -195,7 +195,9 @@ internal sealed class BatchExecutor(
             _seeds.Next(),
             disks.Scale(options.Writes.ChangesBytesMax),
             disks.RememberedBytesMax,
-            applied.Rules.Protocol
+            applied.Rules.Protocol,
+            clock.SteadySinceMs,
+            disks.KeyBytesMax
         );
 
     /// <summary>Executes a batch, and decides whether it becomes a log entry.</summary>
@@ -480,6 +482,7 @@ internal sealed class BatchExecutor(
             History = HistorySettingsOf(batch),
             ChangesBytesMax = context.ChangesBytesMax!.Value,
             RememberedBytesMax = context.RememberedBytesMax,
+            SteadySinceMs = context.SteadySinceMs,
             Protocol = context.Protocol,
             IsQuick = context.Protocol >= ProtocolVersion.QuickEntries && _time.GetElapsedTime(batch.BegunAt) < Deferral.EntryTimeMax,
         };
