@@ -1,4 +1,3 @@
-using DistDb.Node.Database.Statements;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Database.Files;
