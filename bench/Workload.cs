@@ -63,13 +63,7 @@ internal static class Workload
             SqlValue.From(ReadableRows),
             SqlValue.From(_value)
         );
-        var index = await client.RunAsync(master, fill, cancellation).ConfigureAwait(false);
-        foreach (var node in cluster.Nodes)
-        {
-            await client
-                .RunAsync(new(node.Address), NodeRequest.Query("SELECT 1") with { MinIndex = index }, cancellation)
-                .ConfigureAwait(false);
-        }
+        await client.RunAsync(master, fill, cancellation).ConfigureAwait(false);
     }
 
     /// <summary>Drops the tables.</summary>

@@ -47,7 +47,6 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
     {
         var columns = ReadColumns();
         await using var connection = cluster.Connect(database, StatementTimeout, _retryTime);
-        connection.Consistency = DistDbConsistency.Strong;
         var isNew = !await FindTargetsAsync(connection, columns, cancellation);
         CheckBlobs(columns);
         if (isNew && AdviseSeparator(columns) is [_, ..] advice)

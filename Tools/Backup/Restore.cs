@@ -154,7 +154,6 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
             using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
             var nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
             await using var connection = cluster.Connect(_main, settings.Timeout);
-            connection.Consistency = DistDbConsistency.Strong;
             await connection.QueryAsync("SELECT 1", cancellation);
             var status = await cluster.SendAsync(node => cluster.Client.GetStatusAsync(node, cancellation), cancellation);
 

@@ -116,7 +116,7 @@ internal sealed class LoadTable
     /// <summary>SQL that drops it manually.</summary>
     public string DropStatement => _ownsDatabase ? $"DROP DATABASE IF EXISTS {Database}" : $"DROP TABLE IF EXISTS {_table}";
 
-    /// <summary>Creates the table and waits until all reachable nodes have it.</summary>
+    /// <summary>Creates and fills the table.</summary>
     /// <exception cref="NodeFailure">The table could not be created.</exception>
     public async Task CreateAsync(ClusterConnection cluster, TimeSpan timeout, CancellationToken cancellation)
     {
@@ -126,32 +126,13 @@ internal sealed class LoadTable
         }
 
         await BeginAsync($"CREATE TABLE {_table} (id INTEGER PRIMARY KEY, client INTEGER, value TEXT)", Database);
-        var index = await ExecAsync(
+        await ExecAsync(
             $"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ?) INSERT INTO {_table} "
                 + "(id, value) SELECT i, ? FROM n",
             Database,
             SqlValue.From(Rows),
             SqlValue.From(_value)
         );
-        foreach (var node in cluster.Nodes)
-        {
-            try
-            {
-                await cluster.Client.RunAsync(
-                    node,
-                    NodeRequest.Query("SELECT 1") with
-                    {
-                        Database = Database,
-                        MinIndex = index,
-                    },
-                    cancellation
-                );
-            }
-            catch (NodeFailure)
-            {
-                // Unreachable nodes are part of the measurement; their clients will report errors.
-            }
-        }
 
         async Task BeginAsync(string sql, string database)
         {

@@ -22,9 +22,6 @@ internal sealed record NodeRequest(string Command, string Sql)
     /// <summary>The consistency of a read; null for the default.</summary>
     public string? Consistency { get; init; }
 
-    /// <summary>The node applies the log up to this index before it reads; 0 for no wait.</summary>
-    public long MinIndex { get; init; }
-
     /// <summary>The time limit to ask for; null for the node's default.</summary>
     public TimeSpan? Timeout { get; init; }
 
@@ -83,11 +80,6 @@ internal sealed record NodeRequest(string Command, string Sql)
         if (Consistency is not null)
         {
             json.WriteString("consistency", Consistency);
-        }
-
-        if (MinIndex > 0)
-        {
-            json.WriteNumber("min_index", MinIndex);
         }
 
         if (Timeout is { } timeout)

@@ -83,12 +83,10 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
     /// <summary>Executes a statement and waits until every node has applied it.</summary>
     public async Task ExecuteAsync(NodeRequest statement, CancellationToken cancellation)
     {
-        var index = await _client.RunAsync(AddressOf(0), statement, cancellation).ConfigureAwait(false);
+        await _client.RunAsync(AddressOf(0), statement, cancellation).ConfigureAwait(false);
         for (var id = 0; id < NodeCount; id++)
         {
-            await _client
-                .RunAsync(AddressOf(id), NodeRequest.Query("SELECT 1") with { MinIndex = index }, cancellation)
-                .ConfigureAwait(false);
+            await _client.RunAsync(AddressOf(id), NodeRequest.Query("SELECT 1"), cancellation).ConfigureAwait(false);
         }
     }
 

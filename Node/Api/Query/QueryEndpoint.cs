@@ -103,12 +103,7 @@ internal sealed class QueryEndpoint(
     {
         using var slot = gates.Requests.Enter(context);
         using var memory = budget.Open(ClientAccess.Of(context).Share);
-        var consistency = ConsistencyParameter.Read(context.Request);
-        var request = HistoryRequest.Read(context.Request.Query) with
-        {
-            IsStrong = consistency.IsStrong,
-            MayUseLease = consistency.MayUseLease,
-        };
+        var request = HistoryRequest.Read(context.Request.Query) with { Consistency = ConsistencyParameter.Read(context.Request) };
         await ServeAsync(context, request, memory, Stopwatch.GetTimestamp());
     }
 

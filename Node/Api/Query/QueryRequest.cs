@@ -1,5 +1,6 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
+using DistDb.Node.Replication.Reads;
 
 namespace DistDb.Node.Api.Query;
 
@@ -44,19 +45,8 @@ internal sealed record QueryRequest
     /// <summary>Whether a write of rows may wait in the outbox.</summary>
     public bool IsOffline { get; init; }
 
-    public bool IsStrong { get; init; }
-
-    /// <inheritdoc cref="Replication.Reads.ReadConsistency.MayUseLease"/>
-    public bool MayUseLease { get; init; }
-
-    /// <summary>Whether a read also sees the outbox.</summary>
-    public bool IsTentative { get; init; }
-
-    /// <summary>The minimum log index that a read must see; zero for any.</summary>
-    public long MinIndex { get; init; }
-
-    /// <summary>How old the data of a read may be; null for no limit.</summary>
-    public TimeSpan? StalenessMax { get; init; }
+    /// <summary>How current the data of a read must be.</summary>
+    public ReadConsistency Consistency { get; init; }
 
     /// <summary>The client's timeout; null for the node's default.</summary>
     public TimeSpan? Timeout { get; init; }

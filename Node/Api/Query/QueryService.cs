@@ -94,12 +94,7 @@ internal sealed class QueryService(
         };
 
         // A write is only compiled here. It must not wait for a majority twice, or make its node take a lease.
-        var isStrong = request.IsStrong && !WriteSyntax.IsWrite(statement.Sql);
-        var consistency = new ReadConsistency(isStrong, new(request.MinIndex), request.StalenessMax)
-        {
-            MayUseLease = request.MayUseLease,
-            IsTentative = request.IsTentative,
-        };
+        var consistency = request.Consistency with { IsStrong = request.Consistency.IsStrong && !WriteSyntax.IsWrite(statement.Sql) };
         var read = await reads.QueryAsync(request.Database.Value, statement, consistency, limits, cancellation);
         if (read is QueryResult.NotDone { Failure: var refusal } && WriteSyntax.MaySucceedOnLeader(statement.Sql, refusal))
         {

@@ -2,6 +2,7 @@ using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Structured;
 using DistDb.Node.Commands;
+using DistDb.Node.Replication.Reads;
 
 namespace DistDb.Node.Api.Query;
 
@@ -83,22 +84,18 @@ internal sealed class RequestFields(CommandKind kind)
     public QueryRequest ToRequest()
     {
         _ = RequireValidId(Id);
-        if (Consistency is not (null or "local" or "leased" or "strong" or "tentative"))
+        var level = (Consistency ?? (IsOffline ? "tentative" : null)) switch
         {
-            throw StrictJson.Bad($"Unknown consistency \"{Consistency}\"; use \"local\", \"leased\", \"strong\" or \"tentative\".");
-        }
-
+            "tentative" => new ReadConsistency { IsTentative = true },
+            null when StalenessMaxMs is not null => default,
+            null or "local" or "leased" or "strong" => ConsistencyParameter.Parse(Consistency),
+            _ => throw StrictJson.Bad($"Unknown consistency \"{Consistency}\"; use \"local\", \"leased\", \"strong\" or \"tentative\"."),
+        };
         if (IsOffline && !Waits)
         {
             throw StrictJson.Bad("\"offline\": true cannot be combined with \"wait\": false. Nothing was done; omit one of them.");
         }
 
-        var consistency = Consistency
-            ?? (
-                IsOffline ? "tentative"
-                : StalenessMaxMs is null ? "leased"
-                : "local"
-            );
         var body = Body();
         if (body.Operation is CopyDatabaseOperation && !Waits)
         {
@@ -112,11 +109,11 @@ internal sealed class RequestFields(CommandKind kind)
             Counters = Counters,
             IsDetached = !Waits,
             IsOffline = IsOffline,
-            IsStrong = consistency is "strong" or "leased",
-            MayUseLease = consistency == "leased",
-            IsTentative = consistency == "tentative",
-            MinIndex = MinIndex,
-            StalenessMax = StalenessMaxMs is { } staleness ? TimeSpan.FromMilliseconds(staleness) : null,
+            Consistency = level with
+            {
+                MinIndex = new(MinIndex),
+                StalenessMax = StalenessMaxMs is { } age ? TimeSpan.FromMilliseconds(age) : null,
+            },
             Timeout = TimeoutMs is { } ms ? TimeSpan.FromMilliseconds(ms) : null,
             RowsMax = RowsMax,
         };

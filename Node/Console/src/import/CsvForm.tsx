@@ -74,8 +74,8 @@ export function CsvForm(props: ImportFormProps) {
       columns: targets.map((t, i) => ({ ...t!, inferred: columns[i]!.type })),
       definition: existing ? null : definitionOf(columns.map(c => ({ name: c.name, type: typeOf(c) })), key),
     }
-    const { count, index } = await importCsv(connection, master, file, separator!, target, onProgress, signal)
-    await onDone(`${rowsText(count)} imported into ${target.table}`, database, index, hrefOf('data', database, target.table))
+    const count = await importCsv(connection, master, file, separator!, target, onProgress, signal)
+    onDone(`${rowsText(count)} imported into ${target.table}`, hrefOf('data', database, target.table))
   }
   return (
     <ImportFrame

@@ -31,20 +31,19 @@ export function DatabaseForm({ kind, source, ...props }: ImportFormProps & { kin
   const isAdding = existing !== undefined && kind === 'sql'
   const problem = validName.test(name) ? null : 'Use 1 to 64 letters, digits, _ and -.'
   const run = async (onProgress: (bytes: number) => void, signal: AbortSignal) => {
-    const index = isAdding
-      ? await addSql(connection, master, file, existing.name, signal)
+    await (isAdding
+      ? addSql(connection, master, file, existing.name, signal)
       : kind === 'sql'
-        ? await importSql(connection, master, file, name, onProgress, signal)
-        : await restore(`/restore/${encodeURIComponent(name)}?${query}`, onProgress, signal)
+        ? importSql(connection, master, file, name, onProgress, signal)
+        : restore(`/restore/${encodeURIComponent(name)}?${query}`, onProgress, signal))
     const message = isAdding ? `File imported into ${existing.name}` : `Database "${name}" imported`
-    await onDone(message, name, index, hrefOf('data', name))
+    onDone(message, hrefOf('data', name))
   }
   const restore = async (path: string, onProgress: (bytes: number) => void, signal: AbortSignal) => {
     try {
       const options = { method: 'POST', base: master, file, onProgress, signal, isLong: true } as const
-      const { index, warnings } = await connection.request<{ index: number; warnings?: string[] }>(path, options)
+      const { warnings } = await connection.request<{ warnings?: string[] }>(path, options)
       warnings?.forEach(message => notifications.show({ color: 'yellow', message, autoClose: false }))
-      return index
     } catch (error) {
       throw error instanceof UnreachableError
         ? new FileError(

@@ -2,10 +2,10 @@ import { Center, Loader, Modal } from '@mantine/core'
 import { notifications } from '@mantine/notifications'
 import { useEffect, useState } from 'react'
 import { formatBytes } from '../format'
-import { useConnection, useMasterOrigin } from '../state/cluster'
+import { useMasterOrigin } from '../state/cluster'
 import { useDatabases } from '../state/request'
 import { follow } from '../state/route'
-import { showSchemaChange } from '../state/schema'
+import { reloadSchema } from '../state/schema'
 import { BackupForm, EncryptedNotice } from './BackupForm'
 import { CsvForm } from './CsvForm'
 import { DatabaseForm } from './DatabaseForm'
@@ -22,7 +22,6 @@ const titles: Record<FileKind, string> = {
 
 /** Imports a file: a SQLite or SQL file as a database, and a CSV file into a table. */
 export default function ImportDialog({ file, onClose }: { file: File; onClose: () => void }) {
-  const connection = useConnection()
   const [kind, setKind] = useState<FileKind | null>(null)
   const [isBusy, setBusy] = useState(false)
   const master = useMasterOrigin()
@@ -45,8 +44,8 @@ export default function ImportDialog({ file, onClose }: { file: File; onClose: (
     databases: data?.databases ?? [],
     onBusy: setBusy,
     onCancel: onClose,
-    onDone: async (message: string, database: string, index: number, href: string) => {
-      await showSchemaChange(connection, database, index)
+    onDone: (message: string, href: string) => {
+      reloadSchema()
       notifications.show({ color: 'green', message })
       onClose()
       follow(href)

@@ -14,8 +14,8 @@ export interface ImportFormProps {
   /** Called when the import starts and ends. */
   onBusy: (isBusy: boolean) => void
   onCancel: () => void
-  /** Shows a message and opens the imported data, once the connected node has applied the log up to this index. */
-  onDone: (message: string, database: string, index: number, href: string) => Promise<void>
+  /** Shows a message and opens the imported data. */
+  onDone: (message: string, href: string) => void
 }
 
 interface ImportFrameProps extends Pick<ImportFormProps, 'file' | 'onBusy' | 'onCancel'> {

@@ -27,7 +27,7 @@ const parametersMax = 32_766
  * are moved to the existing one in a single transaction.
  * @param master The origin of the master.
  * @param onProgress Called with the number of bytes imported.
- * @returns The number of rows, and the log index of the import.
+ * @returns The number of rows.
  */
 export async function importCsv(
   connection: Connection,
@@ -37,7 +37,7 @@ export async function importCsv(
   { database, table, columns, definition }: CsvTarget,
   onProgress: (bytes: number) => void,
   signal: AbortSignal,
-): Promise<{ count: number; index: number }> {
+): Promise<number> {
   const draft = quoteName(`${table}_import_${newId().slice(0, 8)}`)
   const names = columns.map(c => quoteName(c.name)).join(', ')
   const change = (transaction: string[]) =>
@@ -57,12 +57,12 @@ export async function importCsv(
   await change([`CREATE TABLE ${draft} (${definition ?? names})`])
   try {
     const count = await sendRows()
-    const { index } = await change(
+    await change(
       definition === null
         ? [`INSERT INTO ${quoteName(table)} (${names}) SELECT ${names} FROM ${draft} ORDER BY rowid`, `DROP TABLE ${draft}`]
         : [`ALTER TABLE ${draft} RENAME TO ${quoteName(table)}`],
     )
-    return { count, index }
+    return count
   } catch (error) {
     await change([`DROP TABLE IF EXISTS ${draft}`]).catch((second: unknown) => {
       const { title, detail } = describe(error)

@@ -28,7 +28,6 @@ interface ScriptStatement {
  * Runs an SQL script, such as a dump, in a new database. If a statement fails, the database is dropped.
  * @param master The origin of the master.
  * @param onProgress Called with the number of bytes executed.
- * @returns The log index of the last statement.
  * @throws FileError A statement failed.
  */
 export async function importSql(
@@ -38,22 +37,22 @@ export async function importSql(
   database: string,
   onProgress: (bytes: number) => void,
   signal: AbortSignal,
-): Promise<number> {
+): Promise<void> {
   const send = (body: object) =>
-    connection.request<{ index: number }>('/query', {
+    connection.request('/query', {
       method: 'POST',
       base: master,
       body: { ...body, database, id: newId(), timeout_ms: longTimeoutMs },
       isLong: true,
     })
-  let { index } = await send({ command: 'create_db' })
+  await send({ command: 'create_db' })
   try {
     let bytes = 0
     for await (const statements of batchesOf(file, read => (bytes = read))) {
       signal.throwIfAborted()
       try {
         const transaction = statements.map(({ text }) => ({ query: text }))
-        index = (await send({ command: 'exec', transaction, ...(!statements[0]!.hasForeignKeys && { foreign_keys: false }) })).index
+        await send({ command: 'exec', transaction, ...(!statements[0]!.hasForeignKeys && { foreign_keys: false }) })
       } catch (error) {
         throw withLine(error, statements)
       }
@@ -62,10 +61,9 @@ export async function importSql(
     }
 
     await checkForeignKeys(async (query, params) => {
-      const body = { command: 'query', database, query, params, min_index: index, timeout_ms: longTimeoutMs }
+      const body = { command: 'query', database, query, params, timeout_ms: longTimeoutMs }
       return (await connection.request<RowsAnswer>('/query', { method: 'POST', base: master, body, signal, isLong: true })).rows
     })
-    return index
   } catch (error) {
     await send({ command: 'drop_db', if_exists: true })
     throw error
@@ -104,10 +102,9 @@ function warn(message: string): void {
 /**
  * Runs an SQL script in an existing database, in a single transaction.
  * @param master The origin of the master.
- * @returns The log index of the transaction.
  * @throws FileError A statement failed, or the script is too large for a transaction.
  */
-export async function addSql(connection: Connection, master: string, file: Blob, database: string, signal: AbortSignal): Promise<number> {
+export async function addSql(connection: Connection, master: string, file: Blob, database: string, signal: AbortSignal): Promise<void> {
   // Dumps can insert rows before those that they refer to.
   const statements: ScriptStatement[] = [{ text: 'PRAGMA defer_foreign_keys = ON', line: 0, hasForeignKeys: true }]
   if (file.size < bytesMax) {
@@ -129,8 +126,7 @@ export async function addSql(connection: Connection, master: string, file: Blob,
     signal.throwIfAborted()
     // Aborting the request would not stop the write. Its response reports whether it was cancelled in time.
     signal.addEventListener('abort', () => void cancelWrite(connection, body.id))
-    const options = { method: 'POST', base: master, body, isLong: true } as const
-    return (await connection.request<{ index: number }>('/query', options)).index
+    await connection.request('/query', { method: 'POST', base: master, body, isLong: true })
   } catch (error) {
     throw withLine(error, statements)
   }

@@ -21,8 +21,8 @@ export type RowPlace = Pick<RowEdit, 'database' | 'table' | 'key'>
 
 interface EditsState {
   readonly edits: ReadonlyMap<string, RowEdit>
-  /** The log index of the last saved edits of this page. */
-  readonly savedIndex: number
+  /** How often this page has saved edits. */
+  readonly saveCount: number
 }
 
 // In sessionStorage, which belongs to this tab and survives a reload.
@@ -30,7 +30,7 @@ const storageKey = 'distdb.edits'
 
 /** The unsaved changes of this tab to rows of all tables. */
 class PendingEdits {
-  #state: EditsState = { edits: stored(), savedIndex: 0 }
+  #state: EditsState = { edits: stored(), saveCount: 0 }
   #listeners = new Set<() => void>()
 
   constructor() {
@@ -77,9 +77,9 @@ class PendingEdits {
   }
 
   /** Removes edits that were saved, except for those that the user has changed since. */
-  finish(saved: readonly RowEdit[], index: number): void {
+  finish(saved: readonly RowEdit[]): void {
     const done = new Set(saved)
-    this.#set({ edits: new Map([...this.#state.edits].filter(([, edit]) => !done.has(edit))), savedIndex: index })
+    this.#set({ edits: new Map([...this.#state.edits].filter(([, edit]) => !done.has(edit))), saveCount: this.#state.saveCount + 1 })
   }
 
   #set(change: Partial<EditsState>): void {

@@ -1,15 +1,14 @@
 import { longTimeoutMs } from '../api/connection'
-import type { TransactionAnswer } from '../api/types'
 import { newId } from '../components/newId'
 import { useConnection, useMasterOrigin } from './cluster'
-import { showSchemaChange } from './schema'
+import { reloadSchema } from './schema'
 
 /** Returns a function that sends statements to the master as one transaction, and then updates the lists of tables. */
 export function useSchemaChange(database: string): (statements: readonly string[]) => Promise<void> {
   const connection = useConnection()
   const master = useMasterOrigin()
   return async statements => {
-    const { index } = await connection.request<TransactionAnswer>('/query', {
+    await connection.request('/query', {
       method: 'POST',
       ...(master !== null && { base: master }),
       body: {
@@ -21,6 +20,6 @@ export function useSchemaChange(database: string): (statements: readonly string[
       },
       isLong: true,
     })
-    await showSchemaChange(connection, database, index)
+    reloadSchema()
   }
 }

@@ -108,8 +108,7 @@ public sealed class StructuredRefusalTests
                 {
                     Id = "k",
                     Database = DatabaseName.Main,
-                    IsStrong = true,
-                    MinIndex = 7L,
+                    Consistency = new Node.Replication.Reads.ReadConsistency(IsStrong: true, MinIndex: new(7)),
                     IsQuery = false,
                     IsTransaction = false,
                 }

@@ -9,7 +9,7 @@ import { useAction } from '../../state/action'
 import { useConnection, useMasterOrigin } from '../../state/cluster'
 import { useDatabases } from '../../state/request'
 import { navigateAfter } from '../../state/route'
-import { showSchemaChange } from '../../state/schema'
+import { reloadSchema } from '../../state/schema'
 
 const points = [
   { value: 'time', label: 'Time' },
@@ -46,7 +46,7 @@ export function RestoreDialog({ backup, undone, onClose }: Props) {
     const what = backup
       ? { backup: backup.name }
       : { at: point === 'time' ? new Date(time).toISOString() : point === 'entry' ? entry : 'last' }
-    const { database, index, warnings, tokens } = await connection
+    const { database, warnings, tokens } = await connection
       .request<RestoreAnswer>('/backups/restore?forward=true', {
         method: 'POST',
         ...(master !== null && { base: master }),
@@ -59,7 +59,7 @@ export function RestoreDialog({ backup, undone, onClose }: Props) {
           : e
       })
     warnings?.forEach(message => notifications.show({ color: 'yellow', message, autoClose: false }))
-    await showSchemaChange(connection, database, index)
+    reloadSchema()
     const valid = tokens?.length ? `, with the tokens ${tokens.join(', ')}` : ''
     notifications.show({ color: 'green', message: `Database "${database}" restored${valid}` })
     return ['data', database]

@@ -47,13 +47,12 @@ export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
   const { condition, problem } = useMemo(() => conditionOf(filters, table.columns), [filters, table.columns])
   const sortIndex = table.columns.findIndex(c => c.name === query.sort?.column)
   const sort = sortIndex < 0 ? null : query.sort
-  const [fresh, setFresh] = useState({ minIndex: 0, round: 0 })
+  const [reloads, setReloads] = useState(0)
   // An import changes rows, too.
-  const round = fresh.round + useSchemaRound()
-  const { minIndex } = fresh
-  const { result, hasMore, isLoading, error } = useRows(database, table, { condition, sort, page, minIndex, round })
+  const round = reloads + useSchemaRound()
+  const { result, hasMore, isLoading, error } = useRows(database, table, { condition, sort, page, round })
   const isWhole = result !== null && page === 0 && !hasMore
-  const counting = useRowCount(place, condition, minIndex, round, result !== null && !isWhole)
+  const counting = useRowCount(place, condition, round, result !== null && !isWhole)
   const references = useReferences(place, tables, foreignKeys, result)
   const suggestions = useSuggestions(database, table, tables, foreignKeys)
   const referring = foreignKeys.filter(key => key.parent === table.name)
@@ -65,7 +64,7 @@ export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
   const keyColumns = useMemo(() => new Set(table.columns.flatMap((c, i) => (c.primary_key ? [i] : []))), [table.columns])
   const firstNumber = page * pageRows + 1
 
-  const { edits, savedIndex } = usePendingEdits()
+  const { edits, saveCount } = usePendingEdits()
   const { drafts, deletedRows } = useMemo(() => {
     const found = new Map<number, Map<number, SqlValue>>()
     const deleted = new Set<number>()
@@ -94,16 +93,16 @@ export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
       setOpened(cell)
     }
   }
-  const stored = (minIndex: number) => {
+  const reload = () => {
     close()
-    setFresh(before => ({ minIndex: Math.max(before.minIndex, minIndex), round: before.round + 1 }))
+    setReloads(count => count + 1)
   }
   useEffect(close, [query])
   useEffect(() => {
-    if (savedIndex > 0) {
-      stored(savedIndex)
+    if (saveCount > 0) {
+      reload()
     }
-  }, [savedIndex])
+  }, [saveCount])
   const sortBy = (column: number) => {
     const name = table.columns[column]!.name
     changeQuery({
@@ -176,7 +175,7 @@ export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
         <ErrorAlert
           error={error}
           action={
-            <Button variant="default" onClick={() => stored(0)}>
+            <Button variant="default" onClick={reload}>
               Retry
             </Button>
           }
@@ -255,13 +254,13 @@ export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
               Count rows
             </Button>
           )}
-          <Button variant="default" size="compact-xs" onClick={() => stored(0)}>
+          <Button variant="default" size="compact-xs" onClick={reload}>
             Refresh
           </Button>
           {result && (
             <ExportMenu
               name={table.name}
-              search={searchFor(database, table, { condition, sort, minIndex })}
+              search={searchFor(database, table, { condition, sort })}
               count={isWhole ? result.rows.length : counting.count}
               page={result}
             />
@@ -280,7 +279,7 @@ export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
           table={table}
           suggestions={suggestions}
           onClose={() => setInserting(false)}
-          onInsert={async data => stored(await insert(connection, place, data))}
+          onInsert={data => insert(connection, place, data).then(reload)}
         />
       )}
       {doomed && (

@@ -1,7 +1,7 @@
 import { ApiError } from '../../api/errors'
 import { keepsLongIntegers } from '../../api/json'
 import type { Connection } from '../../api/connection'
-import type { SqlValue, Table, TransactionAnswer, WriteAnswer } from '../../api/types'
+import type { SqlValue, Table } from '../../api/types'
 import { newId } from '../../components/newId'
 import { cellTextOf, isBlob, quoteName, type Result } from '../../components/sqlValues'
 import { pendingEdits, type RowEdit, type RowPlace } from '../../state/edits'
@@ -98,11 +98,8 @@ export async function saveEdits(connection: Connection): Promise<void> {
     const steps = stepsOf(changed)
     const transaction = steps.map(({ query, params }) => ({ query, params }))
     try {
-      const { index } = await connection.request<TransactionAnswer>('/query', {
-        method: 'POST',
-        body: { command: 'exec', database, transaction, id: newId() },
-      })
-      pendingEdits.finish(changed, index)
+      await connection.request('/query', { method: 'POST', body: { command: 'exec', database, transaction, id: newId() } })
+      pendingEdits.finish(changed)
     } catch (error) {
       throw withRow(error, steps)
     }
@@ -170,8 +167,8 @@ function withRow(error: unknown, steps: readonly Step[]): unknown {
     : new ApiError(error.status, { ...error.problem, detail: `${row}: ${error.problem.detail} Nothing was saved.` })
 }
 
-/** Inserts a row. Omitted columns get their default values. Returns the log index. */
-export async function insert(connection: Connection, { database, table }: Place, data: Record<string, SqlValue>): Promise<number> {
+/** Inserts a row. Omitted columns get their default values. */
+export async function insert(connection: Connection, { database, table }: Place, data: Record<string, SqlValue>): Promise<void> {
   const body = { command: 'insert', database, table: table.name, data, id: newId() }
-  return (await connection.request<WriteAnswer>('/query', { method: 'POST', body })).index
+  await connection.request('/query', { method: 'POST', body })
 }

@@ -26,20 +26,13 @@ interface RowCount {
  * @param round A new value counts again.
  * @param isNeeded False if the page already contains all rows.
  */
-export function useRowCount(
-  { database, table }: Place,
-  condition: Condition,
-  minIndex: number,
-  round: number,
-  isNeeded: boolean,
-): RowCount {
+export function useRowCount({ database, table }: Place, condition: Condition, round: number, isNeeded: boolean): RowCount {
   const connection = useConnection()
   const [retries, setRetries] = useState(0)
   const [counted, setCounted] = useState<Omit<RowCount, 'countLonger'>>({ count: null, error: null })
   const request = toJson({
     command: 'query',
     database,
-    min_index: minIndex,
     ...(retries === 0 && { timeout_ms: timeoutMs }),
     ...countOf(table.name, condition),
   })

@@ -14,8 +14,6 @@ export interface RowsWanted {
   readonly sort: { readonly column: string; readonly isDescending: boolean } | null
   /** The page number, starting at 0. */
   readonly page: number
-  /** The node must have applied the log up to this index. */
-  readonly minIndex: number
   /** A new value reloads the rows. */
   readonly round: number
 }
@@ -57,11 +55,7 @@ function bodyOf(database: string, table: Table, wanted: RowsWanted) {
 }
 
 /** The command that returns all matching rows, sorted. */
-export function searchFor(
-  database: string,
-  table: Table,
-  { condition, sort, minIndex }: Pick<RowsWanted, 'condition' | 'sort' | 'minIndex'>,
-) {
+export function searchFor(database: string, table: Table, { condition, sort }: Pick<RowsWanted, 'condition' | 'sort'>) {
   const sorted = sort ? [{ [sort.column]: sort.isDescending ? 'desc' : 'asc' }] : []
   // Sort by the primary key last, so that the order is unique and no row is on two pages.
   const keys = table.columns.filter(c => c.primary_key && c.name !== sort?.column).map(c => ({ [c.name]: 'asc' }))
@@ -70,7 +64,6 @@ export function searchFor(
     command: 'search',
     database,
     table: table.name,
-    min_index: minIndex,
     ...(Object.keys(condition).length > 0 && { condition }),
     ...(order.length > 0 && { order_by: order }),
   }

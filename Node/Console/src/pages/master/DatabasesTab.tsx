@@ -4,7 +4,7 @@ import { notifications } from '@mantine/notifications'
 import { useState, type FormEvent } from 'react'
 import { longTimeoutMs } from '../../api/connection'
 import { writesAtOnce } from '../../api/target'
-import type { Database, DatabasesAnswer, WriteAnswer } from '../../api/types'
+import type { Database, DatabasesAnswer } from '../../api/types'
 import { ConfirmDialog } from '../../components/ConfirmDialog'
 import { ErrorAlert } from '../../components/ErrorAlert'
 import { ImportButton } from '../../components/ImportButton'
@@ -18,7 +18,7 @@ import { useBackups } from '../../state/backup'
 import { useConnection, useConnectionState, useMasterOrigin } from '../../state/cluster'
 import { hrefOf } from '../../state/route'
 import { databasesPath, useGet } from '../../state/request'
-import { showSchemaChange, useSchemaRound } from '../../state/schema'
+import { reloadSchema, useSchemaRound } from '../../state/schema'
 import { useSession } from '../../state/session'
 import { CopyDialog } from './CopyDialog'
 
@@ -47,13 +47,13 @@ export function DatabasesTab() {
   const { isBusy, error: failure, run } = useAction()
   const [doomed, setDoomed] = useState<string | null>(null)
   const send = async (command: 'create_db' | 'drop_db', database: string, fields = {}) => {
-    const { index } = await connection.request<WriteAnswer>('/query', {
+    await connection.request('/query', {
       method: 'POST',
       ...(master !== null && { base: master }),
       isLong: 'timeout_ms' in fields,
       body: { command, database, id: newId(), ...fields },
     })
-    await showSchemaChange(connection, database, index)
+    reloadSchema()
     notifications.show({ message: `Database "${database}" ${command === 'create_db' ? 'created' : 'dropped'}` })
   }
   const create = async (event: FormEvent) => {
