@@ -25,6 +25,12 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
     /// <summary>The values of <c>last_insert_rowid()</c> and <c>changes()</c>.</summary>
     public SessionCounters Counters { get; private set; } = SessionCounters.Initial;
 
+    /// <summary>
+    /// An entry that the last query or transaction has seen, with all before it. After a commit with writes, it is the entry of that
+    /// commit.
+    /// </summary>
+    public (Cluster? Cluster, long Index) Seen { get; set; }
+
     /// <summary>The transactions that have failed with <c>busy</c> since the last commit.</summary>
     public int ConflictCount { get; set; }
 
@@ -45,6 +51,9 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
 
     /// <summary>Whether it has a transaction that no node knows yet.</summary>
     public bool HasUnsentTransaction => Sql.State == SessionState.InTransaction && !_transaction!.HasBegun;
+
+    /// <summary>Whether its open transaction has the write lock from its beginning.</summary>
+    public bool IsImmediate => _transaction!.IsImmediate;
 
     /// <inheritdoc cref="ServerTransaction.RestartAsync"/>
     public Task RestartAsync(CancellationToken cancellation) => _transaction!.RestartAsync(cancellation);
@@ -178,7 +187,8 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
         }
 
         wanted = wanted with { ReadOptions = connection.ReadOptions, Duration = TransactionDuration };
-        _transaction = new(this, new(cluster, connection.Database, follows: !connection.IsOffline), wanted);
+        var route = new Route(cluster, connection.Database, follows: !connection.IsOffline);
+        (_transaction, Seen) = (new(this, route, wanted), (route.Cluster, route.Cluster.Index));
     }
 
     private async Task SendCommitAsync(TimeSpan timeout, CancellationToken cancellation)

@@ -14,9 +14,13 @@ internal sealed class AnswerCache
 
     private const int RowSize = 200;
 
+    /// <summary>More than the nested loops of most applications. Those that write values into their SQL would need any number.</summary>
+    private const int OuterQueriesMax = 1000;
+
     private static readonly ConcurrentDictionary<(object Generation, string Sql), StatementResult> _all = [];
     private static int _size;
 
+    private readonly ConcurrentDictionary<string, bool> _outerQueries = [];
     private volatile object _generation = new();
 
     /// <summary>Whether it has a statement's result.</summary>
@@ -40,6 +44,18 @@ internal sealed class AnswerCache
         }
 
         return result;
+    }
+
+    /// <summary>Whether another query has run while a reader of this query was open.</summary>
+    public bool NeedsSnapshot(string sql) => _outerQueries.ContainsKey(sql);
+
+    /// <summary>Makes <see cref="NeedsSnapshot"/> true.</summary>
+    public void NoteNeedsSnapshot(string sql)
+    {
+        if (_outerQueries.TryAdd(sql, true) && _outerQueries.Count > OuterQueriesMax)
+        {
+            _outerQueries.Clear();
+        }
     }
 
     /// <summary>Forgets this file's results, also those that are being fetched.</summary>

@@ -24,6 +24,7 @@ internal sealed class ReplicatedConnection
     private readonly FileBinding _file;
     private readonly LocalSettings _settings = new();
     private readonly Callbacks _callbacks;
+    private readonly OpenReaders _readers;
 
     // Like SQLite's copy of the schema, these can be outdated until a statement is executed.
     private readonly Dictionary<string, ColumnDescription[]> _descriptions = [];
@@ -37,7 +38,7 @@ internal sealed class ReplicatedConnection
     // What the current transaction shows about the database: true after a change of rows, false after a DROP, otherwise null.
     private bool? _hasData;
 
-    // Whether the application's last statement that has succeeded is a BEGIN.
+    // Whether the application's last statement that has succeeded is a BEGIN, and no open reader has seen anything for that transaction.
     private bool _hasJustBegun;
     private CancellationTokenSource _interruption = new();
     private volatile Tuple<int, string>? _error;
@@ -46,6 +47,8 @@ internal sealed class ReplicatedConnection
     {
         (Request, _database, _file, _connection) = (request, database, file, database.CreateConnection());
         _callbacks = new(sql => Query(sql), sql => file.Answers.Get(sql, () => Fetch(new(sql, []))).Rows);
+        _readers = new(_connection, file.Answers, () => DistDbConnection.ToTimeout(TimeoutSeconds));
+
         // Otherwise a row could get another id at the commit than sqlite3_last_insert_rowid has reported.
         _connection.Session.LocksAtFirstWrite = true;
         Handle = Handles.Add(this);
@@ -172,7 +175,18 @@ internal sealed class ReplicatedConnection
         lock (_lock)
         {
             Handles.Remove(Handle);
+            _readers.Release();
             _connection.Close();
+        }
+    }
+
+    /// <summary>Closes a result of <see cref="Execute"/>.</summary>
+    public void Close(DistDbDataReader reader)
+    {
+        reader.Dispose();
+        lock (_lock)
+        {
+            _readers.Remove(reader);
         }
     }
 
@@ -217,7 +231,7 @@ internal sealed class ReplicatedConnection
         }
     }
 
-    /// <summary>Executes a statement of the application. The caller disposes the reader.</summary>
+    /// <summary>Executes a statement of the application. The caller passes the reader to <see cref="Close(DistDbDataReader)"/>.</summary>
     /// <exception cref="DistDbException">It failed.</exception>
     public DistDbDataReader Execute(BoundStatement statement)
     {
@@ -245,8 +259,9 @@ internal sealed class ReplicatedConnection
                 }
 
                 var isImmediate = statement.Control is { Verb: TransactionVerb.Begin, Mode: TransactionMode.Immediate };
-                var reader = isImmediate && Request.IsReadOnly ? Send(new("BEGIN", [])) : SendLikeSqlite(statement);
-                (TotalChanges, _hasJustBegun) = (TotalChanges + Math.Max(reader.RecordsAffected, 0), verb == TransactionVerb.Begin);
+                var reader = _readers.Send(isImmediate && Request.IsReadOnly ? new("BEGIN", []) : statement, SendLikeSqlite);
+                TotalChanges += Math.Max(reader.RecordsAffected, 0);
+                _hasJustBegun = verb == TransactionVerb.Begin && !_readers.HasSnapshot;
                 _hasData =
                     statement.FirstWord == "DROP" ? false
                     : reader.RecordsAffected > 0 ? true
@@ -260,6 +275,7 @@ internal sealed class ReplicatedConnection
                     _file.Committed(_hasData == false ? FindWhetherDataRemains() : _hasData);
                 }
 
+                _readers.Add(statement, reader);
                 return reader;
             }
             catch (DistDbException e) when (IsAutocommit && (!wasAutocommit || e.Code == ErrorCodes.Constraint))
@@ -357,7 +373,8 @@ internal sealed class ReplicatedConnection
     {
         SendBlobs();
         _hasJustBegun = false;
-        return Query(sql, rowid);
+        using var reader = _readers.Send(new(sql, [rowid]), Send);
+        return Read(reader) ? [reader.Row!] : [];
     }
 
     /// <summary>Advances a reader.</summary>
@@ -533,11 +550,11 @@ internal sealed class ReplicatedConnection
     private void RollBack() => Blocking.Run(() => _connection.Session.RollbackAsync(CancellationToken.None));
 
     /// <summary>Sends a statement of the application, and hides two failures that it would not have with a file.</summary>
-    private DistDbDataReader SendLikeSqlite(BoundStatement statement)
+    private DistDbDataReader SendLikeSqlite(BoundStatement statement, ServerTransaction? snapshot)
     {
         try
         {
-            return Send(statement);
+            return Send(statement, snapshot);
         }
         catch (DistDbException e) when (_hasJustBegun && _connection.Session.Sql.IsLost && (ResultCodes.Of(e) & 0xff) == SQLITE_BUSY)
         {
@@ -578,7 +595,7 @@ internal sealed class ReplicatedConnection
         {
             var update = blob.CreateUpdate();
             _callbacks.Check(update);
-            using var reader = Send(update);
+            using var reader = _readers.Send(update, Send);
             blob.Sent(isFound: reader.RecordsAffected > 0);
         }
         finally
@@ -594,7 +611,7 @@ internal sealed class ReplicatedConnection
         RollbackHook?.Invoke();
     }
 
-    private DistDbDataReader Send(BoundStatement statement)
+    private DistDbDataReader Send(BoundStatement statement, ServerTransaction? snapshot = null)
     {
         if (_connection.State != ConnectionState.Open)
         {
@@ -613,6 +630,7 @@ internal sealed class ReplicatedConnection
         try
         {
             var execution = Execution.Begin(_connection, transaction: null, [statement], TimeoutSeconds);
+            execution.Snapshot = snapshot;
             var cancellation = CancellationTokenSource.CreateLinkedTokenSource(mayInterrupt ? Interruption : CancellationToken.None);
             return Blocking.Run(() => DistDbDataReader.OpenAsync(execution, _connection, CommandBehavior.Default, cancellation));
         }

@@ -203,7 +203,11 @@ internal sealed class ReplicatedStatement
     /// <summary>Ends its execution. Returns the code of its last step if that has failed, as SQLite does.</summary>
     public int Reset()
     {
-        _reader?.Dispose();
+        if (_reader is not null)
+        {
+            Connection.Close(_reader);
+        }
+
         (var code, _reader, _stepCode) = (_stepCode, null, SQLITE_OK);
         return code;
     }
@@ -252,7 +256,9 @@ internal sealed class ReplicatedStatement
         }
 
         // What remains, such as PRAGMA and EXPLAIN, has no effect.
-        using var reader = Connection.Execute(_statement);
-        return reader.Names;
+        var reader = Connection.Execute(_statement);
+        var names = reader.Names;
+        Connection.Close(reader);
+        return names;
     }
 }

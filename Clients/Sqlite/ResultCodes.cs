@@ -13,6 +13,15 @@ internal static class ResultCodes
     /// <summary>Creates SQLite's error for a write where only reads are allowed.</summary>
     public static DistDbException ReadOnly() => SqlError("attempt to write a readonly database", SQLITE_READONLY);
 
+    /// <summary>Creates the error for a statement that cannot run on the state that its connection's open readers see.</summary>
+    public static DistDbException OutdatedReader() =>
+        Create(
+            ErrorCodes.Busy,
+            "database is locked: another connection has committed since this connection opened a reader that is still open. The "
+                + "statement was not executed. Close the reader and read again, or begin a transaction before you open the reader.",
+            SQLITE_BUSY_SNAPSHOT
+        );
+
     /// <summary>Creates the error for something that works only with a file.</summary>
     public static DistDbException Unsupported(string message) => Create(ErrorCodes.Forbidden, message, SQLITE_ERROR);
 

@@ -34,6 +34,9 @@ internal sealed class Execution
     /// <summary>The conditions under which the node commits the statements, or null. They require that there is no transaction.</summary>
     public WriteConditions? Conditions { get; set; }
 
+    /// <summary>A read-only transaction that answers the queries although the session has no transaction, or null.</summary>
+    public ServerTransaction? Snapshot { get; set; }
+
     /// <param name="connection">An open connection.</param>
     /// <param name="transaction">The command's transaction.</param>
     /// <param name="statements">The statements.</param>
@@ -136,6 +139,11 @@ internal sealed class Execution
 
     private async ValueTask<StatementResult> FetchAsync(CancellationToken cancellation)
     {
+        if (Snapshot is not null)
+        {
+            return (await Snapshot.SendAsync([_statements[_next]], _timeout, cancellation).ConfigureAwait(false))[0];
+        }
+
         if (_results is null && _session.Sql.IsAutocommit && _statements.All(statement => !statement.IsOfSession && statement.IsRead))
         {
             return await QueryAsync(_statements[_next], streams: true, cancellation).ConfigureAwait(false);
@@ -364,7 +372,9 @@ internal sealed class Execution
                 kind == CallKind.Query
                     ? route.SendAsync(call, _timeout, cancellation, streams)
                     : SendWithIdAsync(route, call, streams, cancellation);
-            return (await answer.ConfigureAwait(false)).Results[0];
+            var answered = await answer.ConfigureAwait(false);
+            _session.Seen = (route.Cluster, answered.Index);
+            return answered.Results[0];
         }
         catch (DistDbException e) when (e.Code == ErrorCodes.Timeout && e.SqliteErrorCode == 0 && statement.MayRead && call.MinIndex > 0)
         {

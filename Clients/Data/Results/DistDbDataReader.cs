@@ -59,6 +59,9 @@ public sealed class DistDbDataReader : DbDataReader
     /// <summary>The values of the current row as SQLite stores them; null if there is none.</summary>
     internal SqlValue[]? Row => _row;
 
+    /// <summary>Whether the current result is so large that its rows arrive in parts.</summary>
+    internal bool IsStreamed => _result?.Rest is not null;
+
     /// <summary>The names of the current result's columns; empty if there is no result with columns.</summary>
     internal IReadOnlyList<string> Names => _result?.Columns ?? [];
 

@@ -27,6 +27,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
     private TransactionChannel? _channel;
     private TimeSpan _statementsTime;
     private bool _mayHaveWritten;
+    private bool _hasSentWrite;
     private DistDbException? _loss;
 
     /// <summary>Whether a node has it.</summary>
@@ -93,10 +94,11 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
         timeout += timeout == Timeout.InfiniteTimeSpan ? TimeSpan.Zero : CommitTimeFactor * _statementsTime;
         try
         {
-            var counters = await channel.RunAsync(SendCommitAsync, timeout, cancellation).ConfigureAwait(false);
+            var answer = await channel.RunAsync(SendCommitAsync, timeout, cancellation).ConfigureAwait(false);
+            session.Seen = answer is not null && _hasSentWrite ? (route.Cluster, answer.Index) : session.Seen;
 
             // The rows of a concurrent transaction may have got other ids than at first.
-            session.Record(counters ?? (IsImmediate ? null : session.Counters with { LastInsertRowid = null }));
+            session.Record(answer?.Counters ?? (IsImmediate ? null : session.Counters with { LastInsertRowid = null }));
             session.ConflictCount = 0;
             channel.End();
         }
@@ -107,7 +109,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
             throw;
         }
 
-        Task<SessionCounters?> SendCommitAsync() =>
+        Task<Answer?> SendCommitAsync() =>
             new TransactionCommit(route, channel, _mayHaveWritten, IsImmediate, timeout).RunAsync(session.Counters, cancellation);
     }
 
@@ -140,6 +142,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
     )
     {
         _mayHaveWritten |= _options.Mode != DistDbTransactionMode.ReadOnly && statements.Any(statement => !statement.IsKnownRead);
+        _hasSentWrite |= statements.Any(statement => statement is { Control: null, IsRead: false });
         var started = TimeProvider.System.GetTimestamp();
         try
         {

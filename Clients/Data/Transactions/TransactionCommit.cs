@@ -19,7 +19,7 @@ internal sealed class TransactionCommit(Route route, TransactionChannel channel,
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(100);
 
     private readonly NumberedId _id = route.Ids.Take();
-    private SessionCounters? _committedCounters;
+    private Answer? _answer;
 
     // Whether a node may have got the commit without answering it.
     private bool _mayBeDone;
@@ -28,9 +28,9 @@ internal sealed class TransactionCommit(Route route, TransactionChannel channel,
 
     /// <param name="counters">The connection's counters.</param>
     /// <param name="cancellation">Cancels the wait.</param>
-    /// <returns>The counters after the commit; null if its response was lost.</returns>
+    /// <returns>The response to the commit; null if it was lost.</returns>
     /// <exception cref="DistDbException">The transaction was not committed, or the outcome is unknown.</exception>
-    public async Task<SessionCounters?> RunAsync(SessionCounters counters, CancellationToken cancellation)
+    public async Task<Answer?> RunAsync(SessionCounters counters, CancellationToken cancellation)
     {
         try
         {
@@ -45,12 +45,12 @@ internal sealed class TransactionCommit(Route route, TransactionChannel channel,
         }
     }
 
-    private async Task<SessionCounters?> CommitAsync(SessionCounters counters, CancellationToken cancellation)
+    private async Task<Answer?> CommitAsync(SessionCounters counters, CancellationToken cancellation)
     {
         var first = channel.Place;
         if (await SendAsync(counters, cancellation).ConfigureAwait(false) is not { } failure)
         {
-            return _committedCounters;
+            return _answer;
         }
 
         if (!_mayBeDone && failure is NodeFailure)
@@ -105,7 +105,7 @@ internal sealed class TransactionCommit(Route route, TransactionChannel channel,
                 try
                 {
                     var call = commit with { Transaction = channel.Place.Id };
-                    _committedCounters = (await route.Cluster.TryAsync(Server, call, limit.Token).ConfigureAwait(false)).Counters;
+                    _answer = await route.Cluster.TryAsync(Server, call, limit.Token).ConfigureAwait(false);
                     return null;
                 }
                 catch (NodeFailure e) when (e.MayHaveBeenExecuted && !hasRepeated)
