@@ -11,8 +11,8 @@ namespace DistDb.Node.Commands;
 ///            cluster id: 16 bytes, fingerprint of SQLite: optional text, SchemaPolicy: byte
 ///   kind 2   write batch
 ///            time: signed, scope, previous entry: signed, seed: 8 bytes, changes bytes max: signed,
-///            parts: byte (1 history, 2 remembered, 4 protocol, 8 quick), [protocol: signed], [remembered bytes max: signed],
-///            [history], count, count x (write, [summary])
+///            parts: byte (1 history, 2 remembered, 4 protocol, 8 quick), [protocol: signed],
+///            [steady since: signed, from protocol 21 on], [remembered bytes max: signed], [history], count, count x (write, [summary])
 ///   kind 3   bootstrap with a later protocol than 17
 ///            as kind 1, protocol: signed
 /// scope      lane: text, is exclusive: bool, count, count x other lane: text
