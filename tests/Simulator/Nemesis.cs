@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Runtime.InteropServices;
+using DistDb.Node.Commands;
 using DistDb.Node.Database.Native;
 using DistDb.Node.Disk;
 using DistDb.Node.Raft;
@@ -274,11 +275,15 @@ internal sealed class Nemesis
         return _cluster.StartAsync(machine);
     }
 
-    /// <summary>Sometimes all clocks jump further than idempotency keys are kept, as with a wrong time server.</summary>
+    /// <summary>
+    /// Sometimes all clocks jump further than idempotency keys are kept, as with a wrong time server. A cluster that postpones its upgrade
+    /// must follow the rules of an older release, by which that ends the keys.
+    /// </summary>
     private void SetWrongClock(SimulatedMachine machine)
     {
         var minutes = Random.Next(-120, 120);
-        var (offset, isShared) = minutes % 3 == 0 ? (TimeSpan.FromDays(2), true) : (TimeSpan.FromMinutes(minutes), false);
+        var isShared = minutes % 3 == 0 && _cluster.Running.Any(node => node.Topology.Protocol >= ProtocolVersion.LastingKeys);
+        var offset = isShared ? TimeSpan.FromDays(2) : TimeSpan.FromMinutes(minutes);
         machine.Clock.Offset = Note(offset);
         foreach (var other in _cluster.Members.Where(_ => isShared))
         {
