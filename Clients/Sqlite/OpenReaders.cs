@@ -80,6 +80,21 @@ internal sealed class OpenReaders(DistDbConnection connection, AnswerCache answe
             {
                 return Query();
             }
+            catch (DistDbException e) when (e.Code is ErrorCodes.TooLarge or ErrorCodes.Overloaded)
+            {
+                // Only a plain query streams its rows. It has the state of the readers if the database is still unchanged after its start.
+                var streamed = send(statement, null);
+                try
+                {
+                    Require(ReadCurrentVersion());
+                    return streamed;
+                }
+                catch (DistDbException)
+                {
+                    streamed.Dispose();
+                    throw;
+                }
+            }
             catch (DistDbException e) when (_snapshot is { IsLost: true } && !ResultCodes.IsOfSqlite(e))
             {
                 // The snapshot has expired, or its node has failed. A new one is just as good if the database is unchanged.
@@ -211,7 +226,7 @@ internal sealed class OpenReaders(DistDbConnection connection, AnswerCache answe
         }
     }
 
-    /// <summary>A lock holder cannot ask for the version, but a leased read sees exactly the commits before it (ADR 58).</summary>
+    /// <summary>Reads the version outside of any transaction. For a lock holder, that is the version that it sees (ADR 58).</summary>
     private (Cluster?, long) ReadCurrentVersion()
     {
         var route = NewRoute();

@@ -86,7 +86,7 @@ internal sealed class LockTable(
     /// </summary>
     private static readonly TimeSpan _resumptionMax = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>How long a new leader accepts claims to an earlier leader's locks, and reserves a database for a resumed transaction.</summary>
+    /// <summary>How long a new leader accepts claims to earlier locks, and a database is reserved for a resumed transaction.</summary>
     private static readonly TimeSpan _claimMax = TimeSpan.FromSeconds(2);
 
     private readonly Lock _lock = new();

@@ -628,7 +628,7 @@ internal sealed class Transaction(
         return true;
     }
 
-    /// <summary>Frees the journal, because an ended transaction is kept for minutes. It is replaced, because a lane may still use it.</summary>
+    /// <summary>Frees the journal, because an ended transaction is kept for minutes. A lane may still use the old one.</summary>
     private void ForgetJournal() => _work = new(options, new(Journal.Context)) { AsOf = _work.AsOf };
 
     /// <summary>

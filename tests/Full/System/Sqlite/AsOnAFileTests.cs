@@ -129,7 +129,8 @@ public sealed class AsOnAFileTests(SharedCluster shared) : IClassFixture<SharedC
         using var file = new ReplicatedFile([shared.Cluster.Master], "Command Timeout=8", "main");
         using var connection = file.Open();
         using var slow = connection.ExecuteReader(sql);
-        using var forgotten = connection.ExecuteReader($"{sql} AS forgotten");
+        using var other = file.Open();
+        using var forgotten = other.ExecuteReader($"{sql} AS forgotten");
         var count = 0;
 
         await shared.Cluster.WaitUntilAsync("the later query has reached its limit", async () =>

@@ -1,5 +1,4 @@
 using Dapper;
-using DistDb.Tests.Support;
 using Microsoft.Data.Sqlite;
 using static SQLitePCL.raw;
 
@@ -110,6 +109,20 @@ public sealed class OpenReaderTests(SharedCluster shared) : IClassFixture<Shared
         }
 
         next.ExecuteScalar(Sum).Should().Be(260L);
+    }
+
+    [Fact]
+    public void Query_that_is_too_large_for_a_snapshot_is_streamed_while_the_database_is_unchanged()
+    {
+        const string Large = "WITH c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 300) SELECT zeroblob(1000000) FROM c";
+        using var connection = _file.Open();
+        connection.Execute(Seed);
+        using var reader = connection.ExecuteReader(Rows);
+
+        connection.ExecuteScalar<byte[]>(Large).Should().HaveCount(1_000_000);
+
+        _file.Run(Deposit);
+        Run(connection, Large).Should().Be(SQLITE_BUSY);
     }
 
     [Fact]
