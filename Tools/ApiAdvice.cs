@@ -45,7 +45,10 @@ internal static class ApiAdvice
             [ErrorCodes.NoQuorum] =
             [
                 ("GET /status", "\"distdb status --json\""),
-                ("may be old, use the consistency \"local\"", "may be old, use \"distdb shell --consistency local\""),
+                (
+                    "may be old, use the consistency \"local\"",
+                    "may be old, use \"distdb shell\" or \"distdb backup\" with --consistency local"
+                ),
                 (" With \"offline\": true, a node keeps changes of rows in its outbox until it reaches a majority.", ""),
             ],
             [ErrorCodes.NoSuchActivity] = [("GET /activity lists", "\"distdb activity\" lists")],

@@ -66,7 +66,7 @@ internal abstract class HostSystem
 
     /// <summary>
     /// Returns the <c>fcntl</c> for a SQLite library that has no locks yet, so that it keeps them if other code in this process closes the
-    /// same files. Only for one library of a process.
+    /// same files.
     /// </summary>
     /// <param name="fcntl">The library's own function, which is returned if the system needs or allows no other.</param>
     /// <param name="fstat">The library's <c>fstat</c>.</param>

@@ -28,6 +28,7 @@ public sealed class RequestTests(QuickStartCluster cluster)
     [InlineData("POST /v2/pipeline", $$"""{"requests":[{{DeleteItem}},{"type":"other"}]}""", null, "other")]
     [InlineData("POST /query", """{"command":"exec","query":"DELETE FROM guarded WHERE $2 OR ?","params":[1,1]}""", null, "$2")]
     [InlineData("POST /query", """{"command":"exec","query":"DELETE FROM guarded WHERE $3 OR $1","params":[1,1]}""", null, "$3")]
+    [InlineData("POST /query", """{"query":"DELETE FROM guarded WHERE $2::int OR $1::int","params":[1,1]}""", null, "CAST(")]
     [InlineData("POST /outbox/discard?all=true", """{"database":"shop"}""", null, "body")]
     [InlineData("DELETE /changes", """{"database":"shop"}""", null, "body")]
     [InlineData("DELETE /changes?database=", null, null, "database name")]
@@ -105,6 +106,7 @@ public sealed class RequestTests(QuickStartCluster cluster)
         [
             await SendAsync("POST /query", $$"""{"command":"query","query":{{sql}},"params":["a","b"]}"""),
             await SendAsync("POST /query", $$"""{"command":"exec","transaction":[{"params":["a","b"],"query":{{sql}}}]}"""),
+            await SendAsync("POST /query", $$"""{"transaction":[{"params":["a","b"],"query":{{sql}}}]}"""),
             await SendAsync("POST /", $$"""{"statements":[{"q":{{sql}},"params":["a","b"]}]}"""),
             await SendAsync("POST /v1/execute", $$"""{"stmt":{"sql":{{sql}},"args":{{Arguments}} } }"""),
         ];

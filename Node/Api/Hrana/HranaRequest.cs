@@ -43,6 +43,9 @@ internal sealed record HranaRequest(
     /// <summary>How current reads must be.</summary>
     public ReadConsistency Consistency { get; init; } = ReadConsistency.Leased;
 
+    /// <summary>Whether the client could choose another <see cref="Consistency"/> in the URL of its route.</summary>
+    public bool HasLevels { get; init; } = true;
+
     /// <summary>Whether a plain <c>BEGIN</c> takes the write lock only at its commit, instead of at its first write as in SQLite.</summary>
     public bool IsConcurrent { get; init; }
 

@@ -837,10 +837,12 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         return failure?.Code is FailureCode.NoQuorum or FailureCode.Timeout
             ? failure with
             {
-                Detail = isBehind
-                    ? $"This connection has seen newer data than node {backend.Self} has, and the node did not catch up in time. "
-                        + "Nothing was done; try again, or use another node."
-                    : $"{failure.Detail} For local reads, end this client's URL with /db/{Database.Value}/local/",
+                Detail =
+                    isBehind
+                        ? $"This connection has seen newer data than node {backend.Self} has, and the node did not catch up in time. "
+                            + "Nothing was done; try again, or use another node."
+                    : request.HasLevels ? $"{failure.Detail} For local reads, end this client's URL with /db/{Database.Value}/local/"
+                    : $"{failure.Detail} This address has no other level, so send such reads to /query.",
             }
             : failure;
     }

@@ -90,7 +90,7 @@ internal static class StatelessEndpoints
                 )
             )
             {
-                write = await run(body, stream, request with { EndsStream = true, Consistency = new(IsStrong: true) });
+                write = await run(body, stream, request with { EndsStream = true, HasLevels = false });
             }
 
             await HranaEndpoints.AnswerAsync(context, output => write(output, Stopwatch.GetElapsedTime(started).TotalMilliseconds));

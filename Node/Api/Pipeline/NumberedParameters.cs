@@ -22,6 +22,14 @@ internal static partial class NumberedParameters
         }
 
         var names = ParameterNames.Find(statement.Sql);
+        if (names.FirstOrDefault(name => name?.Split("::") is [var number, _, ..] && NumberOf(number) is not null) is { } cast)
+        {
+            throw new ArgumentException(
+                $"SQLite would take {cast} for the name of a parameter, and not for a cast. The statement was not executed; write "
+                    + "CAST($1 AS INTEGER) instead of $1::int."
+            );
+        }
+
         List<int?> numbers = [.. names.Select(NumberOf)];
         var first = numbers.Contains(0) ? 0 : 1;
         List<int> sources = [.. numbers.Select((number, position) => number - first ?? position)];

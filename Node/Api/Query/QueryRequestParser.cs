@@ -31,9 +31,11 @@ internal static class QueryRequestParser
         var reader = new Utf8JsonReader(body, StrictJson.Options);
         reader.Read();
         StrictJson.Expect(ref reader, JsonTokenType.StartObject, "The body", "a JSON object");
+        string? implied = null;
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
         {
             var isCommand = reader.ValueTextEquals("command"u8);
+            implied = reader.ValueTextEquals("transaction"u8) ? "exec" : implied;
             reader.Read();
             if (isCommand)
             {
@@ -43,7 +45,7 @@ internal static class QueryRequestParser
             reader.Skip();
         }
 
-        return null;
+        return implied;
     }
 
     private static RequestFields ReadFields(ref Utf8JsonReader reader, CommandSchema form)

@@ -40,7 +40,7 @@ public sealed class DefaultConsistencyTests
         refused.Should().AllSatisfy(answer => answer.Text.Should().Contain("no_quorum").And.Contain("local"));
         served.Should().AllSatisfy(answer => answer.Status.Should().BeInRange(200, 201, answer.Text));
         var shell = await RunAsync(cluster, "distdb shell -c 'SELECT a FROM t'");
-        (shell.ExitCode, shell.Output.Contains("distdb shell --consistency local")).Should().Be((1, true), shell.Output);
+        (shell.ExitCode, shell.Output.Contains("with --consistency local")).Should().Be((1, true), shell.Output);
         var local = await RunAsync(cluster, "distdb shell --consistency local -c .databases -c .dump");
         (local.ExitCode, local.Output.Contains("(1, 7)")).Should().Be((0, true), local.Output);
     }
@@ -60,6 +60,7 @@ public sealed class DefaultConsistencyTests
 
         (await cluster[1].QueryAsync("SELECT a FROM t")).Rows.Should().Be("[[7]]");
         (await Task.WhenAll(_lists.Select(cluster[1].GetAsync))).Should().AllSatisfy(answer => answer.Status.Should().Be(200, answer.Text));
+        (await cluster[1].PostAsync("/v1/execute", """{"stmt":{"sql":"SELECT a FROM t"}}""")).Status.Should().Be(200);
         (await RunAsync(cluster, "distdb shell -c .dump")).Output.Should().Contain("(1, 7)");
     }
 
