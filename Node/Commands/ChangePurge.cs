@@ -13,7 +13,8 @@ internal static class ChangePurge
 
     /// <summary>Creates the write.</summary>
     /// <param name="database">The database.</param>
-    /// <param name="upToMs">Changes up to and including this time are deleted, in milliseconds since 1970 UTC; at least 0.</param>
+    /// <param name="upToMs">Changes up to and including this time are deleted, in milliseconds since 1970 UTC; at least 0. With
+    /// <see cref="long.MaxValue"/>, the stored results of all writes are forgotten too.</param>
     public static WriteCommand Create(string database, long upToMs) =>
         new() { Database = database, Statements = [new(Prefix + upToMs.ToString(CultureInfo.InvariantCulture), StatementParameters.None)] };
 

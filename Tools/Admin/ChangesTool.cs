@@ -67,6 +67,11 @@ internal static class ChangesTool
         command.SetTool(
             async (parsed, cancellation) =>
             {
+                if (parsed.GetValue(purge) && (parsed.GetValue(table)!.Length > 0 || parsed.GetValue(from) is not null))
+                {
+                    throw new ToolException("--purge deletes all changes, so it takes neither --table nor --from.", ExitCode.WrongUsage);
+                }
+
                 using var cluster = await ClusterConnection.OpenAsync(connection.Read(parsed), cancellation);
                 var path =
                     "/changes?database="

@@ -159,7 +159,10 @@ internal sealed class DatabaseCatalog(
 
             // With a row limit, all rows are buffered.
             var limits = new ReadLimits(share.Remaining) { RowsMax = long.MaxValue, Memory = memory };
-            return await reads.QueryAsync(database, statement, consistency, limits, cancellationToken) switch
+
+            // The schema of the history never changes, and a damaged file cannot catch up.
+            var mayBeOld = database == DatabaseName.HistoryQuery.Value || local.KeptDamageOf(database) is not null;
+            return await reads.QueryAsync(database, statement, mayBeOld ? default : consistency, limits, cancellationToken) switch
             {
                 _ when !access.MayUse(database) => ([], DatabaseSet.NoSuchDatabase(database)),
                 QueryResult.Done { Rows: var all } => (all.Rows, null),

@@ -23,6 +23,11 @@ internal static class QueryRequestParser
         reader.Read();
         var fields = ReadFields(ref reader, form);
         StrictJson.RequireEnd(ref reader);
+        if (fields is { Query: { } sql, Parameters: { } values })
+        {
+            fields.Parameters = Arrange(new(sql, values)).Parameters;
+        }
+
         return fields.ToRequest();
     }
 
@@ -293,7 +298,7 @@ internal static class QueryRequestParser
 
     /// <inheritdoc cref="NumberedParameters.Arrange" path="/summary"/>
     /// <exception cref="RequestRejectedException">The numbers of its parameters do not match its values.</exception>
-    public static Statement Arrange(Statement statement)
+    private static Statement Arrange(Statement statement)
     {
         try
         {

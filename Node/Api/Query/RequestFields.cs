@@ -193,7 +193,7 @@ internal sealed class RequestFields(CommandKind kind)
             : new()
             {
                 IsQuery = Kind is CommandKind.Query or CommandKind.Run,
-                Statements = operation is null ? [QueryRequestParser.Arrange(new(sql, Parameters ?? StatementParameters.None))] : [],
+                Statements = operation is null ? [new(sql, Parameters ?? StatementParameters.None)] : [],
                 IsTransaction = false,
                 Operation = operation,
                 Database = NamedDatabase(),

@@ -49,12 +49,16 @@ internal sealed class IdempotencyStore(
         FROM source._distdb_requests WHERE key <> ''
         ON CONFLICT DO UPDATE SET (fingerprint, entry_index, time_ms, results) = (excluded.fingerprint, excluded.entry_index,
             excluded.time_ms, x'') WHERE excluded.time_ms >= time_ms;
-        UPDATE main._distdb_request_totals
-        SET (count, bytes) = (SELECT count(*), ifnull(sum({InternalSchema.RequestBytes}), 0) FROM main._distdb_requests WHERE key <> '')
+        {Recount}
         """;
 
     /// <summary>The results of a committed write that were forgotten: an empty list in the format of <see cref="ResultCodec"/>.</summary>
     public const string NoResults = "x'0100'";
+
+    private const string Recount = $"""
+        UPDATE main._distdb_request_totals
+        SET (count, bytes) = (SELECT count(*), ifnull(sum({InternalSchema.RequestBytes}), 0) FROM main._distdb_requests WHERE key <> '')
+        """;
 
     /// <summary>
     /// The bytes of each key and its result that do not count towards the size limit: enough for a UUID and a row count. Otherwise many
@@ -280,6 +284,15 @@ internal sealed class IdempotencyStore(
         {
             _forget.Bind(1, "").Run();
         }
+    }
+
+    /// <summary>Forgets all results, and keeps their keys. An operator who erases a value cannot know when its result would expire.</summary>
+    public void ForgetAllResults()
+    {
+        using var forget = connection.CreateInternal($"UPDATE _distdb_requests SET results = {NoResults} WHERE length(results) > 0");
+        using var recount = connection.CreateInternal(Recount);
+        forget.Run();
+        recount.Run();
     }
 
     /// <summary>Changes the index with which the open entry has stored its keys.</summary>

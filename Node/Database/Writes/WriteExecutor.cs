@@ -225,6 +225,11 @@ internal sealed class WriteExecutor(
             _requests.ForgetExpired(entry);
         }
 
+        if (upToMs == long.MaxValue && entry.Protocol >= ProtocolVersion.LastingKeys)
+        {
+            _requests.ForgetAllResults();
+        }
+
         savepoint.Release(entry);
         return new([new(0, 0, null)], default);
     }

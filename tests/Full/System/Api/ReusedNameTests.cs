@@ -56,6 +56,7 @@ public sealed class ReusedNameTests
         var current = await admin.CreateAsync("tenant", "schema", OnlyShop) with { Node = till.Address };
         var index = (await admin.RunAsync("INSERT INTO t VALUES ('newcomer')")).Index;
         till.Resume();
+        await cluster.WaitUntilAsync("the till is back", till.IsReadyAsync);
         await adminAtTill.RunAsync("SELECT 1", more: $$""","min_index":{{index}}""");
 
         // Neither the keys nor the outbox of the former tenant apply.

@@ -437,8 +437,8 @@ public sealed class BackupHazardTests
     public async Task Documented_steps_erase_a_value_from_all_files(int nodeCount)
     {
         await using var place = new BackupPlace();
-        var (offset, tar) = (Path.Combine(place.Folder, "offset"), Path.Combine(place.Folder, "all.tar"));
-        await using var cluster = await ProcessCluster.StartAsync(nodeCount, "--clock-offset-file", offset);
+        var tar = Path.Combine(place.Folder, "all.tar");
+        await using var cluster = await ProcessCluster.StartAsync(nodeCount);
         const string Numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000)";
         await RunAsync("CREATE TABLE t (a UNIQUE)");
         await RunAsync($"{Numbers} INSERT INTO t SELECT hex(randomblob(8)) || iif(i % 20 = 0, 'TOP-SECRET', '') FROM n");
@@ -449,17 +449,17 @@ public sealed class BackupHazardTests
         await RunAsync("DELETE FROM t WHERE a LIKE '%TOP-SECRET'");
         await RunAsync("VACUUM");
         await ToolAsync("changes", "--database", "main", "--purge");
-        await SetClockAsync(offset, TimeSpan.FromHours(25));
+        (await cluster.Master.PostAsync("/query", keyed)).Code.Should().Be("result_gone");
         foreach (var node in cluster.Nodes)
         {
             await RestartAsync(node, "--history-age", "1s", "--log-tail", "1");
         }
 
-        await cluster.WaitUntilAsync("the result and the history have expired", async () =>
+        await cluster.WaitUntilAsync("the history has expired", async () =>
         {
             await RunAsync("INSERT INTO t VALUES (random())");
-            var files = cluster.Nodes.Select(node => Path.Combine(node.Folder, "databases", "main.db"));
-            return files.All(file => CountResults(file) == 0);
+            var histories = await Task.WhenAll(cluster.Nodes.Select(node => node.GetAsync("/history")));
+            return histories.All(history => history.IsOk && !history.Text.Contains("TOP-SECRET"));
         });
         await ToolAsync("backup", "--to", tar);
         if (nodeCount == 0)
@@ -494,14 +494,6 @@ public sealed class BackupHazardTests
             node.Start(options);
             await cluster.WaitUntilReadyAsync();
         }
-    }
-
-    private static long CountResults(string file)
-    {
-        using var connection = new Microsoft.Data.Sqlite.SqliteConnection($"Data Source={file};Mode=ReadOnly;Pooling=False");
-        connection.Open();
-        using var count = new Microsoft.Data.Sqlite.SqliteCommand("SELECT count(*) FROM _distdb_requests WHERE key = 'once'", connection);
-        return (long)count.ExecuteScalar()!;
     }
 
     private static List<string> FindSecret(string folder) =>

@@ -33,7 +33,8 @@ public sealed class ReadReplicaTests
 
         // One of two voters is not a majority, although two of three nodes run.
         cluster[1].Kill();
-        (await CountAsync(replica, "")).Scalar.GetInt32().Should().Be(150);
+        (await CountAsync(replica, "")).Code.Should().Be("no_quorum");
+        (await CountAsync(replica, "\"consistency\": \"local\",")).Scalar.GetInt32().Should().Be(150);
         (await CountAsync(replica, "\"max_staleness_ms\": 600000,")).Scalar.GetInt32().Should().Be(150);
         await cluster.WaitUntilAsync("the data may be older than 500 ms", async () =>
             (await CountAsync(replica, "\"max_staleness_ms\": 500,")).Code == "no_quorum"

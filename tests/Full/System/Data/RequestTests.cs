@@ -60,6 +60,17 @@ public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>,
     }
 
     [Fact]
+    public void Parameters_whose_names_are_numbers_keep_their_values()
+    {
+        using var command = _connection.CreateCommand();
+        command.CommandText = "SELECT $2 || $1";
+        command.Parameters.AddWithValue("$1", "a");
+        command.Parameters.AddWithValue("$2", "b");
+
+        command.ExecuteScalar().Should().Be("ba");
+    }
+
+    [Fact]
     public async Task Other_calls_are_sent_once()
     {
         _connection.Close();
