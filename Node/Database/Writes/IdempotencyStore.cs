@@ -286,7 +286,7 @@ internal sealed class IdempotencyStore(
         }
     }
 
-    /// <summary>Forgets all results, and keeps their keys. An operator who erases a value cannot know when its result would expire.</summary>
+    /// <summary>Forgets all results, which can contain a value that an operator is erasing. The keys stay.</summary>
     public void ForgetAllResults()
     {
         using var forget = connection.CreateInternal($"UPDATE _distdb_requests SET results = {NoResults} WHERE length(results) > 0");
