@@ -76,6 +76,10 @@ internal sealed class DatabaseCatalog(
                     databases.Add(new(name, bytes.Value, local.HasForeignKeys(name), local.FaultOf(name), tables));
                 }
             }
+            catch (RequestRejectedException) when (local.KeptDamageOf(name) is { } damage)
+            {
+                databases.Add(new(name, local.BytesOf(name), local.HasForeignKeys(name), $"Its tables cannot be listed: {damage}", []));
+            }
             catch (RequestRejectedException e)
                 when ((bytes is not null || position.AppliedOf(name) < consistency.MinIndex)
                     && e.Failure.Code is FailureCode.Timeout or FailureCode.TooLarge or FailureCode.SqlError
@@ -83,10 +87,6 @@ internal sealed class DatabaseCatalog(
             {
                 bytes ??= local.BytesOf(name);
                 databases.Add(new(name, bytes.Value, local.HasForeignKeys(name), $"Its tables cannot be listed: {e.Failure.Detail}", []));
-            }
-            catch (RequestRejectedException) when (local.KeptDamageOf(name) is { } damage)
-            {
-                databases.Add(new(name, local.BytesOf(name), local.HasForeignKeys(name), $"Its tables cannot be listed: {damage}", []));
             }
         }
 
@@ -159,10 +159,7 @@ internal sealed class DatabaseCatalog(
 
             // With a row limit, all rows are buffered.
             var limits = new ReadLimits(share.Remaining) { RowsMax = long.MaxValue, Memory = memory };
-
-            // The schema of the history never changes, and a damaged file cannot catch up.
-            var mayBeOld = database == DatabaseName.HistoryQuery.Value || local.KeptDamageOf(database) is not null;
-            return await reads.QueryAsync(database, statement, mayBeOld ? default : consistency, limits, cancellationToken) switch
+            return await reads.QueryAsync(database, statement, consistency, limits, cancellationToken) switch
             {
                 _ when !access.MayUse(database) => ([], DatabaseSet.NoSuchDatabase(database)),
                 QueryResult.Done { Rows: var all } => (all.Rows, null),
