@@ -268,9 +268,27 @@ internal sealed class PromiseChecker
                 }
             }
 
-            if (CoreOf(node.Replica.Raft) is { KnowsAllCommits: true, CommitIndex: var known } && known < _committed)
+            if (CoreOf(node.Replica.Raft) is { KnowsAllCommits: true } core)
             {
-                _cluster.Fail($"As one of two voters, node {node.Id} would read at entry {known}, after {_committed} was committed.");
+                CheckOneOfTwo(core);
+            }
+        }
+    }
+
+    /// <summary>A voter that would read alone has all commits, and no leader has changed the voters behind its back.</summary>
+    private void CheckOneOfTwo(RaftNode core)
+    {
+        if (core.CommitIndex < _committed)
+        {
+            _cluster.Fail($"As one of two voters, node {core.Id} would read at {core.CommitIndex}, after {_committed} was committed.");
+        }
+
+        foreach (var leader in _cluster.Running.Select(node => CoreOf(node.Replica.Raft)).Where(other => other.Role == Role.Leader))
+        {
+            var isNewer = leader.Term >= core.Term && leader.MembershipIndex > core.CommitIndex;
+            if (isNewer && !leader.Membership.Voters.SequenceEqual(core.Membership.Voters))
+            {
+                _cluster.Fail($"Node {core.Id} would read alone, although node {leader.Id} has changed the voters to {leader.Membership}.");
             }
         }
     }

@@ -44,10 +44,10 @@ mutate lease-of-removed-node 3 Raft/LeaseHolders.cs 'now < holder.HeldUntil' \
 mutate lease-pauses-in-sleep 0 $lease 'runtime.Uptime < grant' '(BUG ? runtime.Time.GetElapsedTime(0) : runtime.Uptime) < grant'
 
 # Broken rules for one of two voters that reads alone.
-mutate pair-ignores-received - Raft/RaftNode.Reads.cs 'LogIndex.Max(LastReceived,' 'LogIndex.Max(BUG ? default : LastReceived,'
-mutate pair-forgets-own-commits - Raft/RaftNode.cs 'LastReceived = _log.LastIndex;' 'if (!BUG) @'
-mutate pair-ignores-announcement - Raft/RaftNode.Reads.cs '!Membership.AnnouncesChange' '(BUG || @)'
-mutate change-not-announced - Raft/MembershipRules.cs '!before.AnnouncesChange' '!BUG && @'
+mutate pair-ignores-received 1 Raft/RaftNode.Reads.cs 'LogIndex.Max(LastReceived,' 'LogIndex.Max(BUG ? default : LastReceived,'
+mutate pair-forgets-own-commits 5 Raft/RaftNode.cs 'LastReceived = _log.LastIndex;' 'if (!BUG) @'
+mutate pair-ignores-announcement 1 Raft/RaftNode.Reads.cs '!Membership.AnnouncesChange' '(BUG || @)'
+mutate change-not-announced 1 Raft/MembershipRules.cs '!before.AnnouncesChange' '!BUG && @'
 
 # Broken rules of ids.
 mutate outdated-number-executed 0 Database/Writes/IdempotencyStore.cs 'number > last ||' '(BUG && number < last) || @'
