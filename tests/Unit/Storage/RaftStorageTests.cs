@@ -316,13 +316,13 @@ public sealed class RaftStorageTests : IDisposable
 
     [Theory]
     [InlineData(6)]
-    [InlineData(11)]
+    [InlineData(12)]
     public void Unknown_formats_are_rejected_without_a_change(byte format)
     {
         var bytes = CloseWithFormat(format);
         File.WriteAllBytes(FilePath, bytes);
 
-        this.Invoking(_ => Open()).Should().Throw<RaftStorageException>().WithMessage($"*has format {format}*reads formats 7 to 10*");
+        this.Invoking(_ => Open()).Should().Throw<RaftStorageException>().WithMessage($"*has format {format}*reads formats 7 to 11*");
         File.ReadAllBytes(FilePath).Should().Equal(bytes);
     }
 
@@ -346,7 +346,7 @@ public sealed class RaftStorageTests : IDisposable
         File.Delete(FilePath);
         _storage.RestoreFile();
 
-        StoredFormat().Should().Be(10);
+        StoredFormat().Should().Be(11);
     }
 
     [Fact]

@@ -108,7 +108,7 @@ public sealed class StructuredRefusalTests
                 {
                     Id = "k",
                     Database = DatabaseName.Main,
-                    Consistency = new Node.Replication.Reads.ReadConsistency(IsStrong: true, MinIndex: new(7)),
+                    Consistency = new { IsStrong = true, MinIndex = new { Value = 7L } },
                     IsQuery = false,
                     IsTransaction = false,
                 }
