@@ -103,6 +103,13 @@ public sealed class MembershipTests(ITestOutputHelper output)
     [Fact]
     public Task Leader_can_be_removed_but_the_master_cannot() => RunAsync([], async cluster =>
         {
+            foreach (var node in cluster.Nodes)
+            {
+                await cluster.WaitUntilAsync("the node knows that the outboxes of the others are empty", async () =>
+                    !(await node.GetAsync("/cluster")).Text.Contains("\"status\":null")
+                );
+            }
+
             var refused = await cluster[1].DeleteAsync("/cluster/members/0");
             refused.Code.Should().Be("conflict");
             refused.Detail.Should().Contain("is the master");

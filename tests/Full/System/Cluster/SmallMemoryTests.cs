@@ -26,7 +26,7 @@ public sealed class SmallMemoryTests(ITestOutputHelper output) : IDisposable
         (await InsertAsync(cluster.Nodes, 10_000_000, rounds: 2)).Should().OnlyContain(code => code == "too_large");
         var codes = await InsertAsync(cluster.Nodes, LargestBytes, rounds: 6);
 
-        codes.Should().Contain("ok").And.BeSubsetOf(["ok", "overloaded"]);
+        codes.Should().Contain("ok").And.BeSubsetOf(["ok", "overloaded"], "the nodes have logged:\n{0}", cluster.Logs);
         await RequireRowsAsync(cluster, codes.Count(code => code == "ok"));
     }
 
