@@ -46,6 +46,23 @@ public sealed class InternalErrorTests
     }
 
     [Scenario]
+    public async Task An_update_of_statistics_is_executed_again_as_it_was_requested()
+    {
+        await using var cluster = await ScenarioCluster.StartAsync();
+        Break(cluster, 0, typeof(RegexpFunction));
+        var entries = cluster.Network.Hold(letter => letter.Message is RaftPeerMessage);
+        var first = cluster.InsertAsync(0, "first");
+        await PauseAsync(cluster);
+        var update = cluster[0].Writes.WriteAsync(StatisticsUpdate.Request("main", rowsMin: 0), _limit, null, default);
+        var bad = cluster.WriteAsync(0, "bad", $"INSERT INTO w(token) VALUES (?), ({Matches})");
+        await PauseAsync(cluster);
+        entries.Release();
+
+        CodeOf(await bad).Should().Be(FailureCode.Internal);
+        (await Task.WhenAll(first, update)).Should().AllBeOfType<WriteResult.Done>();
+    }
+
+    [Scenario]
     public async Task A_bug_in_a_statement_ends_only_its_transaction()
     {
         await using var cluster = await ScenarioCluster.StartAsync();

@@ -383,8 +383,6 @@ internal sealed class BatchExecutor(
         NodeTracing.Ended("execute", write.Trace, _time.GetElapsedTime(started));
         if (outcome is WriteOutcome.Succeeded succeeded)
         {
-            write = succeeded.Logged is { } logged ? write with { Command = write.Command with { Statements = logged } } : write;
-
             // Other nodes get the results for their clients when they execute the entry.
             batch.Succeeded.Add((write, write.Command.Id.Node == directory.Self.Value ? succeeded : succeeded with { Results = [] }));
         }
@@ -474,7 +472,7 @@ internal sealed class BatchExecutor(
         var content = new WriteBatch(
             transaction.Context.TimeMs,
             transaction.Context.Seed,
-            [.. batch.Succeeded.Select(s => new LoggedWrite(s.Write.Command, s.Outcome.Effect) { Summary = s.Outcome.Summary })]
+            [.. batch.Succeeded.Select(s => ToLogged(s.Write.Command, s.Outcome))]
         )
         {
             Scope = batch.Scope,
@@ -496,6 +494,10 @@ internal sealed class BatchExecutor(
 
         raft.Propose(batch.Term, LogCommandCodec.Encode(content), Open(worker, batch));
     }
+
+    /// <summary>The batch itself keeps the write as it was requested, because it may have to be executed again.</summary>
+    private static LoggedWrite ToLogged(WriteCommand write, WriteOutcome.Succeeded outcome) =>
+        new(outcome.Logged is { } logged ? write with { Statements = logged } : write, outcome.Effect) { Summary = outcome.Summary };
 
     /// <summary>Reports an executed batch to the scheduler. Returns the Raft loop's callback for the result of the proposal.</summary>
     private Action<LogIndex?> Open(Worker worker, ExecutedBatch batch)
