@@ -3,11 +3,13 @@ using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Migrate;
 
-/// <summary>The records of another tool in a database. Without a baseline, the files that it has applied would run a second time.</summary>
-/// <param name="Table">The tool's table.</param>
-/// <param name="Applied">The numbers of the directory's files that it has applied; null if its records cannot be interpreted.</param>
-/// <param name="IsEmpty">Whether the table has no rows, as after a first migration that has failed.</param>
-internal sealed record ForeignHistory(string Table, IReadOnlyList<long>? Applied, bool IsEmpty = false)
+/// <summary>
+/// What a database with tables, but without our records, says about its past. It needs a baseline, because the files that have created
+/// those tables would otherwise run a second time.
+/// </summary>
+/// <param name="Table">The table of a known tool, or null.</param>
+/// <param name="Applied">The numbers of the directory's files that this tool has applied; null if that is unknown.</param>
+internal sealed record ForeignHistory(string? Table, IReadOnlyList<long>? Applied)
 {
     /// <summary>
     /// The known tables with a column that identifies their tool, and whether that has applied the file with the number <c>f.value</c> at
@@ -27,72 +29,65 @@ internal sealed record ForeignHistory(string Table, IReadOnlyList<long>? Applied
 
     private const string EfCoreTable = "__EFMigrationsHistory";
 
-    /// <summary>In these patterns, an underscore is any character, so they also find EF Core's table.</summary>
     private const string TablesSql = """
-        SELECT m.name, c.name FROM sqlite_master AS m, pragma_table_info(m.name) AS c
-        WHERE m.type = 'table' AND m.rootpage > 0 AND (
-            m.name LIKE '%migration' OR m.name LIKE '%migrations' OR m.name LIKE '%migration_history' OR m.name LIKE '%schema_history'
-            OR m.name LIKE '%schema_revisions' OR m.name LIKE 'schema%version%' OR m.name LIKE '%db_version'
-            OR m.name LIKE 'databasechangelog')
+        SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT LIKE 'sqlite\_%' ESCAPE '\'
         """;
 
-    /// <summary>Why the database is not migrated, and what to do; null if no file can run twice.</summary>
-    public string? Refusal =>
-        IsEmpty
-            ? null
-            : $"Another tool has migrated this database; see its table {Table}. To continue, run this command once with --baseline "
-                + (
-                    Applied is [.., var last]
-                        ? FormattableString.Invariant($"{last}.")
-                        : "and the number of the last file that it has applied, or 0 if there is none."
-                )
-                + " Omit --check and --status for that run, which only records the files.";
+    /// <summary>Why the database is not migrated, and what to do.</summary>
+    public string Refusal =>
+        (
+            Table is null
+                ? "This database has tables, but no record of its migrations, so files could run a second time."
+                : $"Another tool has migrated this database; see its table {Table}."
+        )
+        + " To continue, run this command once with --baseline "
+        + (
+            Applied is not null
+                ? FormattableString.Invariant($"{(Applied is [.., var last] ? last : 0)}.")
+                : "and the number of the last file that it contains, or 0 if there is none."
+        )
+        + " Omit --check and --status for that run, which only records the files.";
 
-    /// <summary>Reads the history of a database that has no table of ours; null if it has none.</summary>
+    /// <summary>Reads the history of a database; null if it has our table, or no table at all.</summary>
     /// <exception cref="DistDbException">A query failed.</exception>
     /// <exception cref="InvalidDataException">The other tool does not know whether its last file was applied.</exception>
     public static async Task<ForeignHistory?> ReadAsync(DistDbConnection connection, MigrationFolder folder, CancellationToken cancellation)
     {
-        var columns = (await connection.QueryAsync(TablesSql, cancellation)).Rows.ToLookup(row => row[0].Text, row => row[1].Text);
-        if (columns.Contains(MigrationTable.Name))
+        var tables = (await connection.QueryAsync(TablesSql, cancellation)).Rows.ConvertAll(row => row[0].Text);
+        if (tables.Count == 0 || tables.Contains(MigrationTable.Name))
         {
             return null;
         }
 
-        var numbers = $"[{string.Join(',', folder.Files.Select(file => file.Record.Number))}]";
-        var tables = columns.Select(table =>
-            (table.Key, Array.Find(_tools, tool => tool.Table == table.Key && table.Contains(tool.Column)).Condition)
-        );
-        foreach (var (table, condition) in tables.OrderBy(table => table.Condition is null))
+        foreach (var (table, column, condition) in _tools.Where(tool => tables.Contains(tool.Table)))
         {
-            var quoted = Data.Core.SqlName.Quote(table);
-            if ((await connection.QueryAsync($"SELECT 1 FROM {quoted} LIMIT 1", cancellation)).Rows.Count > 0)
+            if (!await HasRowAsync("pragma_table_info(?) WHERE name = ?", table, column) || !await HasRowAsync(table))
             {
-                if (
-                    columns[table].Contains("dirty")
-                    && (await connection.QueryAsync($"SELECT 1 FROM {quoted} WHERE dirty LIMIT 1", cancellation)).Rows is [_]
-                )
-                {
-                    throw new InvalidDataException(
-                        $"The table {table} marks its last migration as dirty, so that migration may be partly applied. Complete or undo "
-                            + "it, correct the table, and then use --baseline."
-                    );
-                }
+                continue;
+            }
 
-                var times = $"[{string.Join(',', folder.JournalTimes)}]";
-                var sql =
-                    "SELECT f.value FROM (SELECT key, value, ? ->> key AS time FROM json_each(?)) AS f "
-                    + $"WHERE (SELECT {condition} FROM {quoted}) ORDER BY f.key";
-                return new(
-                    table,
-                    table == EfCoreTable ? await ReadEfCoreAsync(connection, folder, cancellation)
-                        : condition is null ? null
-                        : (await connection.QueryAsync(sql, cancellation, times, numbers)).Rows.ConvertAll(row => row[0].Integer)
+            if (column == "dirty" && await HasRowAsync($"{table} WHERE dirty"))
+            {
+                throw new InvalidDataException(
+                    $"The table {table} marks its last migration as dirty, so that migration may be partly applied. Complete or undo "
+                        + "it, correct the table, and then use --baseline."
                 );
             }
+
+            var numbers = $"[{string.Join(',', folder.Files.Select(file => file.Record.Number))}]";
+            var times = $"[{string.Join(',', folder.JournalTimes)}]";
+            var sql =
+                "SELECT f.value FROM (SELECT key, value, ? ->> key AS time FROM json_each(?)) AS f "
+                + $"WHERE (SELECT {condition} FROM {table}) ORDER BY f.key";
+            return new(table, (await connection.QueryAsync(sql, cancellation, times, numbers)).Rows.ConvertAll(row => row[0].Integer));
         }
 
-        return tables.FirstOrDefault(table => table.Condition is not null).Key is { } empty ? new(empty, [], IsEmpty: true) : null;
+        return tables.Contains(EfCoreTable) ? new(EfCoreTable, await ReadEfCoreAsync(connection, folder, cancellation))
+            : _tools.FirstOrDefault(tool => tables.Contains(tool.Table)).Table is { } empty && !await HasRowAsync(empty) ? new(empty, [])
+            : new(Table: null, Applied: null);
+
+        async Task<bool> HasRowAsync(string source, params string[] values) =>
+            (await connection.QueryAsync($"SELECT 1 FROM {source} LIMIT 1", cancellation, values)).Rows.Count > 0;
     }
 
     /// <summary>The numbers of the directory's scripts that EF Core has recorded; null if a file is no such script.</summary>

@@ -49,7 +49,7 @@ public sealed class ForeignMigrationTests(SharedNode shared) : IClassFixture<Sha
     [InlineData("dbmate 2", "schema_migrations(version)", "('0001'), ('0002')")]
     public async Task The_history_of_another_tool_needs_the_baseline_that_it_names(string tool, string table, string rows)
     {
-        await CreateAsync($"CREATE TABLE t AS SELECT 500 AS cents; CREATE TABLE {table}; INSERT INTO {table} VALUES {rows}");
+        await CreateWithoutRecordsAsync($"CREATE TABLE t AS SELECT 500 AS cents; CREATE TABLE {table}; INSERT INTO {table} VALUES {rows}");
         await _shops.CreateAsync("new");
         _shops.Write("0001_t.sql", "CREATE TABLE IF NOT EXISTS t AS SELECT 1 AS cents");
         _shops.Write("0002_cents.sql", "UPDATE t SET cents = cents * 100");
@@ -69,20 +69,22 @@ public sealed class ForeignMigrationTests(SharedNode shared) : IClassFixture<Sha
     [InlineData("CREATE TABLE schema_migrations AS SELECT 3 AS version, 1 AS dirty", "may be partly applied")]
     public async Task A_baseline_is_refused_beyond_the_history_of_EF_Core_10_and_after_a_dirty_file(string history, string reason)
     {
-        await CreateAsync(history);
+        await CreateWithoutRecordsAsync(history);
         _shops.Write("1.sql", """INSERT INTO "__EFMigrationsHistory" ("MigrationId") VALUES ('1_First');""");
         _shops.Write("2.sql", """INSERT INTO "__EFMigrationsHistory" ("MigrationId") VALUES ('2_Second');""");
 
         (await _shops.MigrateAsync(Failure, "--baseline", "2")).Should().Contain(reason);
     }
 
-    [Fact]
-    public async Task An_unknown_history_needs_a_baseline_which_may_precede_all_files()
+    [Theory]
+    [InlineData("CREATE TABLE knex_migrations AS SELECT 'first.js' AS name")]
+    [InlineData("CREATE TABLE prices AS SELECT 500 AS cents; PRAGMA user_version = 1")]
+    public async Task Tables_without_records_need_a_baseline_which_may_precede_all_files(string schema)
     {
-        await CreateAsync("CREATE TABLE knex_migrations AS SELECT 'first.js' AS name");
+        await CreateWithoutRecordsAsync(schema);
         _shops.Write("1.sql", "CREATE TABLE t AS SELECT 1");
 
-        (await _shops.MigrateAsync(Failure)).Should().Contain("see its table knex_migrations");
+        (await _shops.MigrateAsync(Failure)).Should().Contain("has tables, but no record").And.Contain("--baseline");
         await _shops.MigrateAsync(Success, "--baseline", "0");
 
         (await _shops.MigrateAsync(Success)).Should().Be("1 database: 1 migrated.");
@@ -94,7 +96,7 @@ public sealed class ForeignMigrationTests(SharedNode shared) : IClassFixture<Sha
         await _shops.CreateAsync("a", "behind");
         _shops.Write("1.sql", "CREATE TABLE t(a)");
         _shops.Write("2.sql", "CREATE TABLE u(a)");
-        await _shops.ExecuteAsync("behind", "CREATE TABLE u(obstacle)");
+        await _shops.AdoptAsync("behind", "CREATE TABLE u(obstacle)");
         await _shops.MigrateAsync(Failure, "--keep-going");
         File.Delete(Path.Combine(_shops.Folder, "1.sql"));
         _shops.Write("2.sql", "CREATE TABLE t(a); CREATE TABLE u(a)");
@@ -180,7 +182,7 @@ public sealed class ForeignMigrationTests(SharedNode shared) : IClassFixture<Sha
     [InlineData("CREATE TABLE __drizzle_migrations AS SELECT 20 AS created_at")]
     public async Task A_baseline_records_no_file_that_the_other_tool_has_not_applied(string history)
     {
-        await CreateAsync(history);
+        await CreateWithoutRecordsAsync(history);
         Directory.CreateDirectory(Path.Combine(_shops.Folder, "meta"));
         _shops.Write("meta/_journal.json", """{"entries":[{"tag":"10","when":10}]}""");
         _shops.Write("10.sql", "CREATE TABLE t(a)");
@@ -254,6 +256,12 @@ public sealed class ForeignMigrationTests(SharedNode shared) : IClassFixture<Sha
     }
 
     private async Task CreateAsync(string sql)
+    {
+        await _shops.CreateAsync("a");
+        await _shops.AdoptAsync("a", sql);
+    }
+
+    private async Task CreateWithoutRecordsAsync(string sql)
     {
         await _shops.CreateAsync("a");
         await _shops.ExecuteAsync("a", sql);

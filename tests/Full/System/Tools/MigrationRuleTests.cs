@@ -212,12 +212,12 @@ public sealed class MigrationRuleTests(SharedNode shared) : IClassFixture<Shared
     private async Task CreateAsync(string sql)
     {
         await _shops.CreateAsync("a");
-        await _shops.ExecuteAsync("a", sql);
+        await _shops.AdoptAsync("a", sql);
     }
 
     private async Task CreateWithoutForeignKeysAsync()
     {
         (await shared.Cluster.Master.ExecAsync($"CREATE DATABASE {_shops["a"]} WITH foreign_keys = off")).IsOk.Should().BeTrue();
-        await _shops.ExecuteAsync("a", Family);
+        await _shops.AdoptAsync("a", Family);
     }
 }

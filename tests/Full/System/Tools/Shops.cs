@@ -42,6 +42,16 @@ internal sealed class Shops(ProcessCluster cluster) : IDisposable
         }
     }
 
+    /// <summary>Gives a database tables that no migration has created, and records that with a baseline before all files.</summary>
+    public async Task AdoptAsync(string name, string sql)
+    {
+        var folder = Directory.CreateDirectory(Path.Combine(Folder, "baseline"));
+        await File.WriteAllTextAsync(Path.Combine(folder.FullName, "1.sql"), "SELECT 1");
+        await ExecuteAsync(name, sql);
+        await RunAsync(ExitCode.Success, ["migrate", folder.FullName, "--databases", this[name], "--baseline", "0", .. Connection]);
+        folder.Delete(recursive: true);
+    }
+
     public async Task DropAsync(string name) => (await cluster.Master.ExecAsync($"DROP DATABASE {this[name]}")).IsOk.Should().BeTrue();
 
     /// <summary>Runs <c>distdb migrate</c>, and returns its output without the prefix.</summary>
