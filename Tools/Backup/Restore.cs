@@ -74,7 +74,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
             );
         }
 
-        // For standard input and downloads, there are no other files, so the master's warning about WAL mode applies.
+        // For standard input and downloads, there are no other files, so the master refuses a file in WAL mode.
         var file = path == from ? SqliteSource.Copy(path, _folder.NewPath()) : path;
         if (replay is not null)
         {

@@ -42,9 +42,6 @@ internal sealed class BackupEndpoints(
     internal const string SqliteType = "application/vnd.sqlite3";
     private const string TarType = "application/x-tar";
 
-    private const string WalWarning =
-        "The file is in WAL mode. If there is a -wal file next to it, the newest rows are missing; 'distdb import' reads both files.";
-
     /// <summary>Bytes to read from a request before the disk space is checked again.</summary>
     private const int PieceBytes = 1 << 20;
 
@@ -66,7 +63,7 @@ internal sealed class BackupEndpoints(
             .MapPost("/restore/{database}", (string database, HttpContext context, BackupEndpoints endpoints) =>
                 endpoints.RestoreAsync(database, context)
             )
-            .Accepts("replace", "foreign_keys", "source", "forward", "tokens")
+            .Accepts("replace", "foreign_keys", "source", "forward", "tokens", "complete")
             .Needs(TokenRole.Admin);
         routes
             .MapGet("/backups", (HttpContext context, StoredBackups stored, BackupEndpoints endpoints) =>
@@ -219,15 +216,20 @@ internal sealed class BackupEndpoints(
                             FailureCode.BadRequest,
                             "\"tokens\" needs a backup of all databases, and \"source\"."
                         );
-            var asOf = CreationOf(name);
+            var (asOf, isComplete) = (CreationOf(name), QueryFlag.Read(context.Request, "complete") ?? false);
             var path = Path.Combine(folder, "upload");
             await ReceiveAsync(context, path);
             path = source is null ? path : await UnpackAsync(path, source, tokensOf is not null, folder, context.RequestAborted);
-            var file = new RestoredFile(path, name, replaces, wanted, DatabaseFile.IsInWalMode(path) ? [WalWarning] : [])
+            if (!isComplete && DatabaseFile.HasSignature(path) && DatabaseFile.IsInWalMode(path))
             {
-                AsOf = asOf,
-                TokensOf = tokensOf,
-            };
+                throw new RequestRejectedException(
+                    FailureCode.BadRequest,
+                    "The file is in WAL mode, so its newest rows may be in a -wal file next to it. Nothing was changed. Use 'distdb "
+                        + "import', which reads both files. If there is no -wal file, you can also upload it with ?complete=true."
+                );
+            }
+
+            var file = new RestoredFile(path, name, replaces, wanted, Warnings: []) { AsOf = asOf, TokensOf = tokensOf };
             return await LoadAsync(file, started, context);
         });
 

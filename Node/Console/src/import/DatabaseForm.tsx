@@ -1,4 +1,4 @@
-import { Alert, Autocomplete, Code, Text, TextInput } from '@mantine/core'
+import { Alert, Autocomplete, Checkbox, Code, Text, TextInput } from '@mantine/core'
 import { notifications } from '@mantine/notifications'
 import { useEffect, useState } from 'react'
 import { FileError, UnreachableError } from '../api/errors'
@@ -22,12 +22,19 @@ export function DatabaseForm({ kind, source, ...props }: ImportFormProps & { kin
   const [name, setName] = useState(() => source ?? nameFrom(file).replace(/[^a-z0-9_]/g, '_'))
   const [confirmed, setConfirmed] = useState('')
   const [isWal, setWal] = useState(false)
+  const [isComplete, setComplete] = useState(false)
   useEffect(() => {
     void isInWalMode(file).then(setWal)
   }, [file])
   const existing = databases.find(d => d.name.toLowerCase() === name.toLowerCase())
   const isReplacing = existing !== undefined && kind === 'sqlite'
-  const query = new URLSearchParams({ replace: String(isReplacing), forward: 'true', ...(source !== undefined && { source }) })
+  const query = new URLSearchParams({
+    replace: String(isReplacing),
+    complete: String(isComplete),
+    forward: 'true',
+    ...(source !== undefined && { source }),
+  })
+  const mayLackRows = kind === 'sqlite' && isWal
   const isAdding = existing !== undefined && kind === 'sql'
   const problem = validName.test(name) ? null : 'Use 1 to 64 letters, digits, _ and -.'
   const run = async (onProgress: (bytes: number) => void, signal: AbortSignal) => {
@@ -58,13 +65,14 @@ export function DatabaseForm({ kind, source, ...props }: ImportFormProps & { kin
       {...props}
       action={isReplacing ? 'Replace database' : isAdding ? `Import into ${existing.name}` : 'Create database'}
       isDangerous={isReplacing}
-      isReady={problem === null && (!isReplacing || confirmed === existing.name)}
+      isReady={problem === null && (!mayLackRows || isComplete) && (!isReplacing || confirmed === existing.name)}
       progressTitle={kind === 'sql' ? 'Importing' : 'Uploading'}
       run={run}
     >
-      {kind === 'sqlite' && isWal && (
+      {mayLackRows && (
         <Alert color="yellow" role="alert" icon={<AlertIcon />} title="The newest rows may be missing">
           This file is in WAL mode. If <Code>{file.name}-wal</Code> is next to it, use <Code>distdb import</Code>, which reads both files.
+          <Checkbox mt="xs" label="There is no such file" checked={isComplete} onChange={e => setComplete(e.currentTarget.checked)} />
         </Alert>
       )}
       <Autocomplete

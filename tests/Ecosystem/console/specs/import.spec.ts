@@ -203,12 +203,16 @@ test('creates a database from a SQLite file, and asks before replacing one', asy
   await cluster.send({ command: 'drop_db', database: 'stock' })
 })
 
-test('warns before it imports a file in WAL mode', async ({ page, cluster }) => {
+test('imports a file in WAL mode only after the user has confirmed that it is complete', async ({ page, cluster }) => {
   const buffer = await (await page.request.get(`${cluster.url(0)}/backup/main`)).body()
   await open(page, cluster.url(0), 'data')
   await drop(page, 'app.db', buffer.fill(2, 18, 20))
   await expect(page.getByRole('dialog').getByRole('alert')).toContainText('app.db-wal')
   await expectAccessible(page)
+  await expect(page.getByRole('button', { name: 'Create database' })).toBeDisabled()
+  await page.getByLabel('There is no such file').check()
+  await page.getByRole('button', { name: 'Create database' }).click()
+  await expect(page.getByText('Database "app" imported')).toBeVisible()
 })
 
 test('warns about a view of an imported file that does not compile', async ({ page, cluster }) => {

@@ -86,16 +86,24 @@ public sealed class SqliteSourceTests(SharedNode shared) : IClassFixture<SharedN
     }
 
     [Fact]
-    public async Task Upload_of_a_file_in_WAL_mode_has_a_warning()
+    public async Task Upload_of_a_file_in_WAL_mode_is_refused_unless_it_is_said_to_be_complete()
     {
         await WriteAsync(Wal);
         Kill();
 
-        var answer = await Node.SendAsync(
-            new(HttpMethod.Post, $"/restore/{_database}") { Content = new ByteArrayContent(await File.ReadAllBytesAsync(Source)) }
-        );
+        var refusal = await UploadAsync("");
 
-        answer.Json.GetProperty("warnings")[0].GetString().Should().Contain("WAL mode");
+        refusal.Code.Should().Be("bad_request");
+        refusal.Detail.Should().Contain("WAL mode").And.Contain("complete=true");
+        (await UploadAsync("?complete=true")).IsOk.Should().BeTrue("the first upload has created no database");
+
+        async Task<Answer> UploadAsync(string query) =>
+            await Node.SendAsync(
+                new(HttpMethod.Post, $"/restore/{_database}{query}")
+                {
+                    Content = new ByteArrayContent(await File.ReadAllBytesAsync(Source)),
+                }
+            );
     }
 
     private async Task WriteAsync(string script)
