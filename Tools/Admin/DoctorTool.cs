@@ -53,11 +53,12 @@ internal static class DoctorTool
         foreach (var check in checks)
         {
             var (state, color) =
-                check.Ok ? ("ok", Color.Green)
+                check.Advice is null ? ("ok", Color.Green)
+                : check.Ok ? ("hint", Color.Blue)
                 : check.IsWarning ? ("warning", Color.Yellow)
                 : ("PROBLEM", Color.Red);
-            var help = check.Ok ? "" : $" {check.Advice} See {check.Runbook}";
-            console.Line($"{state, -7} {check.Name, -16} {check.Detail}{help}", new(color));
+            var help = check.Ok ? check.Advice : $"{check.Advice} See {check.Runbook}";
+            console.Line($"{state, -7} {check.Name, -16} {check.Detail} {help}".TrimEnd(), new(color));
         }
     }
 }

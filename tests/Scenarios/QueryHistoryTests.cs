@@ -160,6 +160,12 @@ public sealed class QueryHistoryTests
         (await ReadAsync(cluster, 0, "SELECT node, client, query FROM queries WHERE operation = 'SELECT'"))
             .Should()
             .Equal("1|10.0.0.1|SELECT 7");
+
+        cluster[1].Recorder.Add("10.0.0.3", null, "main", "SELECT 9".PadRight(20_000));
+        const string Long = "SELECT query FROM queries WHERE client = '10.0.0.3'";
+        await Wait.UntilAsync("the long read is recorded", async () => (await ReadAsync(cluster, 0, Long)).Count == 1);
+        var parts = (await ReadAsync(cluster, 0, Long)).Single().Split(" ... ");
+        parts.Should().HaveCount(2).And.EndWith($"({20_000 - parts[0].Length} more characters)");
     }
 
     [Scenario]

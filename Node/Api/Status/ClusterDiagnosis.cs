@@ -10,7 +10,7 @@ namespace DistDb.Node.Api.Status;
 
 /// <summary>The result of a check.</summary>
 /// <param name="Ok">Whether there is no problem.</param>
-/// <param name="Advice">What to do; null if there is no problem.</param>
+/// <param name="Advice">What to do about a problem, or a hint although there is none; otherwise null.</param>
 internal sealed record Diagnosis(string Name, bool Ok, string Detail, string? Advice)
 {
     /// <summary>The definition of the problem; null if there is none.</summary>
@@ -511,19 +511,17 @@ internal static class ClusterDiagnosis
             )
         : new("tokens", Ok: true, "No token expires within a week.", null);
 
-    /// <summary>A cluster that only its own machine can reach is most likely a developer's, which needs no backups.</summary>
-    private static Diagnosis[] Backups(NodeStatus[] nodes) =>
-        nodes.All(n => n.Backups is null) && nodes.Any(n => n.Machine is { IsOnNetwork: true })
-            ?
-            [
-                Diagnosis.Of(
-                    ProblemKind.NoBackups,
-                    "No backups are scheduled.",
-                    "Replication does not protect you from an accidental DELETE, because every replica executes it. Start the nodes "
-                        + "with --backup-to and --archive."
-                ),
-            ]
-            : ScheduledBackups(nodes);
+    /// <summary>A cluster that only its own machine can reach is most likely a developer's, so it gets only a hint.</summary>
+    private static Diagnosis[] Backups(NodeStatus[] nodes)
+    {
+        const string Detail = "No backups are scheduled.";
+        const string Advice =
+            "Replication does not protect you from an accidental DELETE, because every replica executes it. Start the nodes with "
+            + "--backup-to and --archive.";
+        return nodes.Any(n => n.Backups is not null) ? ScheduledBackups(nodes)
+            : nodes.Any(n => n.Machine is { IsOnNetwork: true }) ? [Diagnosis.Of(ProblemKind.NoBackups, Detail, Advice)]
+            : [new("backups", Ok: true, Detail, Advice)];
+    }
 
     private static Diagnosis[] ScheduledBackups(NodeStatus[] nodes)
     {
@@ -540,8 +538,8 @@ internal static class ClusterDiagnosis
                     n.Backups is { LastFailure: { IsResolved: false } failure } backups
                         ? $"cannot back up to {backups.Target}: {failure.Reason}"
                         : null,
-                nodes.All(n => n.Backups is null) ? "No backups are scheduled (--backup-to)."
-                    : nodes.Max(n => n.NewestBackupAt) is { } newest ? Text($"The newest backup is from {newest.UtcDateTime:u}.")
+                nodes.Max(n => n.NewestBackupAt) is { } newest
+                    ? Text($"The newest backup is from {newest.UtcDateTime:u}.")
                     : "The first backup is not complete yet.",
                 Advice
             ),

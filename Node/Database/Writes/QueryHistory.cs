@@ -233,13 +233,11 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
             .Bind(11, rowsAffected)
             .Run();
 
-    private static string Shorten(string query) =>
-        query.Length <= QueryLengthMax
+    /// <summary>Keeps at most this many characters of a query, and says how many are missing.</summary>
+    public static string Shorten(string query, int lengthMax = QueryLengthMax) =>
+        query.Length <= lengthMax
             ? query
-            : string.Create(
-                CultureInfo.InvariantCulture,
-                $"{query.AsSpan(0, QueryLengthMax)} ... ({query.Length - QueryLengthMax} more characters)"
-            );
+            : string.Create(CultureInfo.InvariantCulture, $"{query.AsSpan(0, lengthMax)} ... ({query.Length - lengthMax} more characters)");
 
     private static string Text(long timeMs) =>
         DateTimeOffset

@@ -17,6 +17,9 @@ internal sealed partial class ReadRecorder(bool isOn, WriteService writer, TimeP
 
     private const int LotMax = 1000;
 
+    /// <summary>Leaves room for the mark of a shortened query, which the history would otherwise cut off again.</summary>
+    private const int KeptLengthMax = QueryHistory.QueryLengthMax - 40;
+
     private readonly Lock _lock = new();
     private List<RecordedRead> _held = [];
     private Task _sending = Task.CompletedTask;
@@ -35,8 +38,7 @@ internal sealed partial class ReadRecorder(bool isOn, WriteService writer, TimeP
             return;
         }
 
-        // The history truncates longer statements.
-        var kept = sql.Length > QueryHistory.QueryLengthMax ? sql[..QueryHistory.QueryLengthMax] : sql;
+        var kept = QueryHistory.Shorten(sql, KeptLengthMax);
         var read = new RecordedRead(time.GetUtcNow().ToUnixTimeMilliseconds(), client, token, database, kept);
         lock (_lock)
         {

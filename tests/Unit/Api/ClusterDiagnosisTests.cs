@@ -106,7 +106,9 @@ public sealed class ClusterDiagnosisTests
                 ("backups", true, "No backups are scheduled.")
             );
         Problems(onNetwork with { TokenExpiresAt = _now.AddDays(8) }).Should().BeEmpty();
-        Cluster(Node(0, _good with { CertificateExpiresAt = null }) with { Backups = null }).Checks.Should().OnlyContain(check => check.Ok);
+        var local = Cluster(Node(0, _good with { CertificateExpiresAt = null }) with { Backups = null }).Checks;
+        local.Should().OnlyContain(check => check.Ok);
+        local.Should().ContainSingle(check => check.Advice != null).Which.Advice.Should().Contain("--backup-to");
     }
 
     [Theory]

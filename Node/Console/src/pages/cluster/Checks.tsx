@@ -55,11 +55,12 @@ export function Checks({ cluster }: { cluster: ClusterStatus }) {
             </Table.Td>
             <Table.Td data-label="State">
               <span className="with-dot">
-                <NodeDot health={ok ? 'good' : is_warning ? 'warn' : 'bad'} /> {ok ? 'ok' : is_warning ? 'warning' : 'problem'}
+                <NodeDot health={ok ? 'good' : is_warning ? 'warn' : 'bad'} />{' '}
+                {ok ? (advice ? 'hint' : 'ok') : is_warning ? 'warning' : 'problem'}
               </span>
             </Table.Td>
             <Table.Td data-label="Result" className="prose">
-              {is_warning ? `${detail} ${advice}` : detail}
+              {advice && (ok || is_warning) ? `${detail} ${advice}` : detail}
             </Table.Td>
           </Table.Tr>
         ))}
