@@ -186,7 +186,7 @@ internal static class WebServer
         app.UseCors(cors =>
             cors.SetIsOriginAllowed(origin => app.ApplicationServices.GetRequiredService<ClusterOrigins>().Contains(origin))
                 .WithMethods(HttpMethods.Get, HttpMethods.Post, HttpMethods.Put, HttpMethods.Delete)
-                .WithHeaders(HeaderNames.Authorization, HeaderNames.ContentType, ChangesRequest.LastEventId)
+                .WithHeaders(HeaderNames.Authorization, HeaderNames.ContentType, ChangesRequest.LastEventId, RequestNames.ZoneHeader)
                 .WithExposedHeaders(
                     AnswerHeaders.Index,
                     AnswerHeaders.Node,

@@ -120,8 +120,12 @@ public sealed class DistDbConnection : DbConnection
     /// <inheritdoc cref="DistDbConnectionStringBuilder.Offline"/>
     internal bool IsOffline => _settings.Offline;
 
-    /// <summary>Whether statements that use <see cref="LocalTime"/> must fail.</summary>
-    internal bool RefusesLocalTime => !_settings.AcceptUtc && !LocalTime.IsUtc;
+    /// <summary>Whether this process has the time of UTC, both in summer and in winter.</summary>
+    private static bool RunsInUtc { get; } =
+        Array.TrueForAll([0, 6], months => TimeZoneInfo.Local.GetUtcOffset(TimeProvider.System.GetUtcNow().AddMonths(months)) == default);
+
+    /// <summary>The options of a call that tell the node whether it may treat local time as UTC.</summary>
+    internal CallOptions ZoneOptions => _settings.AcceptUtc || RunsInUtc ? CallOptions.None : CallOptions.RefusesLocalTime;
 
     /// <summary>The object from <see cref="BeginTransaction()"/>, or null. A transaction that SQL has begun has none.</summary>
     internal DistDbTransaction? Transaction { get; set; }

@@ -186,7 +186,7 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
             };
         }
 
-        wanted = wanted with { ReadOptions = connection.ReadOptions, Duration = TransactionDuration };
+        wanted = wanted with { ReadOptions = connection.ReadOptions | connection.ZoneOptions, Duration = TransactionDuration };
         var route = new Route(cluster, connection.Database, follows: !connection.IsOffline);
         (_transaction, Seen) = (new(this, route, wanted), (route.Cluster, route.Cluster.Index));
     }

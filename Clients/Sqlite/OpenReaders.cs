@@ -211,7 +211,7 @@ internal sealed class OpenReaders(DistDbConnection connection, AnswerCache answe
         var snapshot = new ServerTransaction(
             Session,
             route,
-            new() { Mode = DistDbTransactionMode.ReadOnly, ReadOptions = connection.ReadOptions }
+            new() { Mode = DistDbTransactionMode.ReadOnly, ReadOptions = connection.ReadOptions | connection.ZoneOptions }
         );
         _snapshot = snapshot;
         try

@@ -18,6 +18,12 @@ internal readonly record struct Caller(string? Client, string? Token)
         init => field = value == TokenRole.Admin ? default : value;
     }
 
+    /// <summary>
+    /// Whether its statements fail if they use SQLite's modifiers <c>'localtime'</c> or <c>'utc'</c>. All nodes must compute the same
+    /// values, so their local time is UTC, and a client in another time zone would get times that are hours off.
+    /// </summary>
+    public bool RefusesLocalTime { get; init; }
+
     /// <inheritdoc cref="SharedLimit.ShareOf"/>
     public string? Share => SharedLimit.ShareOf(TokenId, Role);
 }

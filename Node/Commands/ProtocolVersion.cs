@@ -76,6 +76,15 @@ internal static class ProtocolVersion
 
     /// <summary>Gate: a staged backup contains its idempotency keys. An older node would stop if its own file had one of them.</summary>
     public const int RestoredKeys = Release08;
+
+    /// <summary>Gate: a forwarded write tells the leader its <see cref="Caller.RefusesLocalTime"/>.</summary>
+    public const int LocalTimeRefusals = Release08;
+
+    /// <summary>Gate: the result of a write, which is hashed if it is stored, has a blob for text that is not valid UTF-8.</summary>
+    public const int ExactTexts = Release08;
+
+    /// <summary>Gate: a <see cref="StatisticsUpdate"/> examines at least as many rows as the table had at its last analysis.</summary>
+    public const int GrowingSamples = Release08;
 }
 
 /// <summary>

@@ -61,11 +61,27 @@ internal sealed record WriteCommand
     /// <summary>See <see cref="Caller.TokenId"/>. The leader needs it; the log does not store it.</summary>
     public string? TokenId { get; init; }
 
+    /// <summary>See <see cref="Caller.RefusesLocalTime"/>. The leader needs it; the log does not store it.</summary>
+    public bool RefusesLocalTime { get; init; }
+
     /// <summary>Its client, token and role together.</summary>
     public Caller Caller
     {
-        get => new(Client, Token) { TokenId = TokenId, Role = Role };
-        init => (Client, Token, TokenId, Role) = (value.Client, value.Token, value.TokenId, value.Role);
+        get =>
+            new(Client, Token)
+            {
+                TokenId = TokenId,
+                Role = Role,
+                RefusesLocalTime = RefusesLocalTime,
+            };
+        init =>
+            (Client, Token, TokenId, Role, RefusesLocalTime) = (
+                value.Client,
+                value.Token,
+                value.TokenId,
+                value.Role,
+                value.RefusesLocalTime
+            );
     }
 
     /// <summary>

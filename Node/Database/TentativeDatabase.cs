@@ -157,6 +157,7 @@ internal sealed class TentativeDatabase : IDisposable
         var rights = new WriteRights(MayChangeSchema: false, write.Role, DatabaseOptions.RememberedBytesMax)
         {
             IsTentative = true,
+            RefusesLocalTime = write.RefusesLocalTime,
             FindsKeys = findsKeys,
             Interruption = interruption,
         };

@@ -104,7 +104,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             var incarnation = runtime.NextRandom();
             Pending = new(Id, incarnation, options.Writes, runtime)
             {
-                Forward = Send,
+                Forward = (leader, write) => Send(leader, write.For(Applied.Rules.Protocol)),
                 DescribeQuorum = Availability.DescribeQuorum,
                 RefusalOf = write =>
                     write.Operation is { } operation ? Directory.RefusalOf(operation, Applied.Rules.Protocol) : Disks.RefusalOf(write),

@@ -52,6 +52,10 @@ internal sealed record ForwardedWrite(
     /// <summary>Whether its node still waits for earlier writes.</summary>
     public bool FollowsOthers => OldestPending < Command.Id.Sequence;
 
+    /// <summary>The write in a form that every leader of a cluster with this protocol can read.</summary>
+    public ForwardedWrite For(int protocol) =>
+        protocol >= ProtocolVersion.LocalTimeRefusals ? this : this with { Command = Command with { RefusesLocalTime = false } };
+
     /// <inheritdoc/>
     public override bool IsBulky => WriteSize.Of(Command) > BulkyBytes;
 

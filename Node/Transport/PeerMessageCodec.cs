@@ -242,27 +242,32 @@ internal static class PeerMessageCodec
         writer.WriteOptionalText(write.Command.TokenId);
         writer.WriteSigned(write.Command.AsOf ?? -1);
         WriteTrace(writer, write.Trace);
-        writer.WriteBool(write.IsDetached);
+        writer.WriteByte((byte)((write.IsDetached ? 1 : 0) | (write.Command.RefusesLocalTime ? 2 : 0)));
         writer.WriteSigned(write.Predecessor);
     }
 
-    private static ForwardedWrite ReadForwarded(ref WireReader reader) =>
-        new(
-            new(reader.ReadSigned()),
+    private static ForwardedWrite ReadForwarded(ref WireReader reader)
+    {
+        var (term, oldest, remainingMs, resultBytesMax) = (
+            reader.ReadSigned(),
             reader.ReadSigned(),
             reader.ReadInt32(),
-            reader.ReadSigned(),
-            LogCommandCodec.ReadCommand(ref reader) with
-            {
-                TokenId = reader.ReadOptionalText(),
-                AsOf = ReadOptionalIndex(ref reader),
-            },
-            ReadTrace(ref reader)
-        )
+            reader.ReadSigned()
+        );
+        var command = LogCommandCodec.ReadCommand(ref reader);
+        var (tokenId, asOf, trace, flags) = (
+            reader.ReadOptionalText(),
+            ReadOptionalIndex(ref reader),
+            ReadTrace(ref reader),
+            reader.ReadByte()
+        );
+        command = command with { TokenId = tokenId, AsOf = asOf, RefusesLocalTime = (flags & 2) != 0 };
+        return new(new(term), oldest, remainingMs, resultBytesMax, command, trace)
         {
-            IsDetached = reader.ReadBool(),
+            IsDetached = (flags & 1) != 0,
             Predecessor = reader.ReadSigned(),
         };
+    }
 
     private static void WriteCommit(WireWriter writer, ForwardedWrite write)
     {

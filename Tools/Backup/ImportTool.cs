@@ -137,8 +137,15 @@ internal static class ImportTool
                         $"Reading {Path.GetFileName(path)}",
                         async progress =>
                         {
-                            await SqlImport.RunAsync(path, made, extensions.Read(parsed), read => progress(read, size), cancellation);
-                            return true;
+                            try
+                            {
+                                await SqlImport.RunAsync(path, made, extensions.Read(parsed), read => progress(read, size), cancellation);
+                                return true;
+                            }
+                            catch (InvalidDataException e)
+                            {
+                                throw new ToolException($"{e.Message} Nothing was imported.", ExitCode.Failure);
+                            }
                         }
                     );
                 }

@@ -106,7 +106,6 @@ internal static class SqlImport
 
     private static void Run(sqlite3 database, byte[] sql)
     {
-        using var utc = new UtcScope();
         var code = raw.sqlite3_prepare_v2(database, sql, out var statement);
         using (statement)
         {

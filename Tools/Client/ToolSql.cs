@@ -21,8 +21,7 @@ internal static class ToolSql
             throw new ToolException("The name of the database is empty. Nothing was done.", ExitCode.WrongUsage);
         }
 
-        // A script or a dump must have the same effect in every operator's time zone.
-        var connection = new DistDbConnection("Accept UTC=true", provider)
+        var connection = new DistDbConnection("", provider)
         {
             DefaultTimeout = (int)Math.Ceiling(timeout.TotalSeconds),
             Session = { TransactionDuration = timeout },

@@ -1,6 +1,7 @@
 using DistDb.Data;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Admin;
+using DistDb.Node.Database.Statements;
 using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Migrate;
@@ -69,6 +70,15 @@ internal sealed class MigrationTransaction
             _steps.AddRange(
                 statements.Concat(_isRehearsal ? [.. file.Resets, _checkDeferred] : []).Select(s => new MigrationStep(file, s))
             );
+        }
+
+        // Files that were applied are not checked, because they cannot be changed.
+        foreach (var step in _steps)
+        {
+            if (ForeignCounters.FindRefusal(step.Statement.Text) is { } refusal)
+            {
+                throw new MigrationException($"{step.Place}: {refusal}");
+            }
         }
 
         await using var connection = _databases.Open(_database.Name);

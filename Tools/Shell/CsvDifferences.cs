@@ -55,14 +55,12 @@ internal sealed class CsvDifferences(DistDbDataReader reader)
         private bool _hasBlob;
         private bool _hasText;
         private bool _hasNumber;
-        private bool _hasReplacement;
 
         public void Add(SqlValue value)
         {
             _hasBlob |= value.Kind == SqlValueKind.Blob;
             _hasText |= value.Kind == SqlValueKind.Text;
             _hasNumber |= value.Kind is SqlValueKind.Integer or SqlValueKind.Real;
-            _hasReplacement |= value.Kind == SqlValueKind.Text && value.Text.Contains('\ufffd', StringComparison.Ordinal);
             _imported.Observe(_hasBlob ? null : CsvRowsWriter.FieldOf(value));
         }
 
@@ -85,8 +83,7 @@ internal sealed class CsvDifferences(DistDbDataReader reader)
             var (isReadAsBlob, isInferred) = (_imported.IsBase64, _imported.Target.IsUntyped);
             var isReadAsText = isInferred && _imported.InferredType == "TEXT";
             var problem =
-                _hasReplacement ? $"contains the character U+FFFD, which CSV also uses for invalid UTF-8. {UseDump}"
-                : (_hasBlob && (_hasText || _hasNumber)) || (_hasNumber && (isReadAsBlob || (isInferred && (_hasText || isReadAsText))))
+                (_hasBlob && (_hasText || _hasNumber)) || (_hasNumber && (isReadAsBlob || (isInferred && (_hasText || isReadAsText))))
                     ? $"has values whose types would change if this CSV were imported. {UseDump}"
                 : _hasBlob && !isReadAsBlob ? $"has blobs, which are written in base64. To import them, {_imported.Advise("--base64")}."
                 : _hasText && (isReadAsBlob || (isInferred && !isReadAsText) || _imported.IsAmbiguous)

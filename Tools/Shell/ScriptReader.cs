@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using System.Text;
 using DistDb.Data.Core;
+using DistDb.Node.Database.Statements;
 
 namespace DistDb.Tools.Shell;
 
@@ -11,7 +12,8 @@ namespace DistDb.Tools.Shell;
 internal static class ScriptReader
 {
     /// <summary>Reads the statements and commands one by one; the last statement may lack its semicolon.</summary>
-    /// <exception cref="InvalidDataException">The text is not valid UTF-8; the message contains the line number.</exception>
+    /// <exception cref="InvalidDataException">The text is not valid UTF-8, or has a word from <see cref="ForeignCounters"/>. The
+    /// message contains the line number.</exception>
     public static async IAsyncEnumerable<ScriptStatement> ReadAsync(
         TextReader reader,
         [EnumeratorCancellation] CancellationToken cancellation = default
@@ -19,6 +21,7 @@ internal static class ScriptReader
     {
         var splitter = new StatementSplitter();
         var number = 0;
+        bool? isDump = null;
         await foreach (var line in ReadLinesAsync(reader, cancellation))
         {
             number++;
@@ -32,13 +35,22 @@ internal static class ScriptReader
 
             foreach (var statement in splitter.Add(line))
             {
-                yield return statement;
+                yield return Check(statement);
             }
         }
 
         if (splitter.End() is { } rest)
         {
-            yield return rest;
+            yield return Check(rest);
+        }
+
+        ScriptStatement Check(ScriptStatement statement)
+        {
+            // Dumps of SQLite begin in this way, and must load whatever their types are.
+            isDump ??= Pragma.Parse(statement.Text) is { Name: Pragma.ForeignKeys, Argument: not null, IsOn: false };
+            return isDump == false && ForeignCounters.FindRefusal(statement.Text) is { } refusal
+                ? throw new InvalidDataException($"line {statement.Line}: {refusal}")
+                : statement;
         }
     }
 

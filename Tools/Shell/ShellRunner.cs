@@ -179,7 +179,7 @@ internal sealed class ShellRunner
                 }
             }
         }
-        catch (Exception e) when (e is ShellException or NodeFailure { UnreachableReason: null })
+        catch (Exception e) when (e is ShellException or InvalidDataException or NodeFailure { UnreachableReason: null })
         {
             Fail(ApiAdvice.ForTools(e));
         }

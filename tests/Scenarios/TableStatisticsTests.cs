@@ -68,6 +68,24 @@ public sealed class TableStatisticsTests
     }
 
     [Scenario]
+    public async Task Exact_statistics_are_not_replaced_by_a_smaller_sample()
+    {
+        const string Read = "SELECT idx || ' ' || stat FROM sqlite_stat1 ORDER BY idx";
+        await using var cluster = await ScenarioCluster.StartAsync();
+        await RunAsync(cluster, "CREATE TABLE t(flag, other)", "CREATE INDEX by_flag ON t(flag)", Insert("t", 20_000, "i % 2, i % 4"));
+        await RunAsync(cluster, "ANALYZE");
+
+        await RunAsync(cluster, "CREATE INDEX by_other ON t(other)");
+        await ReadAsync(cluster, 1, "PRAGMA optimize");
+        (await ReadAsync(cluster, 1, Read)).Should().Equal("by_flag 20000 10000", "by_other 20000 5000");
+
+        await RunAsync(cluster, Insert("t", 250_000, "i % 2, i % 4"));
+        await ReadAsync(cluster, 1, "PRAGMA optimize");
+        (await ReadAsync(cluster, 1, Read)).Should().Equal("by_flag 270000 20001", "by_other 270000 20001");
+        await cluster.CheckAsync();
+    }
+
+    [Scenario]
     public async Task Optimize_on_a_follower_gives_all_nodes_the_same_statistics_although_their_pages_differ()
     {
         await using var cluster = await ScenarioCluster.StartAsync();

@@ -56,6 +56,9 @@ internal enum CallOptions : byte
 
     /// <summary>The responses in the transaction that it begins should have a <see cref="ResumePoint"/>.</summary>
     Resumable = 64,
+
+    /// <summary>The client does not run in UTC, so a statement that converts between UTC and local time must fail.</summary>
+    RefusesLocalTime = 128,
 }
 
 /// <summary>

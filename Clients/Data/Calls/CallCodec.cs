@@ -8,15 +8,6 @@ namespace DistDb.Data.Calls;
 /// </summary>
 internal static class CallCodec
 {
-    private const CallOptions AllOptions =
-        CallOptions.Strong
-        | CallOptions.Offline
-        | CallOptions.WithoutForeignKeys
-        | CallOptions.Schema
-        | CallOptions.LocksAtFirstWrite
-        | CallOptions.Leased
-        | CallOptions.Resumable;
-
     /// <summary>Writes a call.</summary>
     public static void Write(WireWriter writer, Call call)
     {
@@ -54,9 +45,9 @@ internal static class CallCodec
         var itemsLeft = reader.ReadSigned();
         var (kind, options, mode) = ((CallKind)reader.ReadByte(), (CallOptions)reader.ReadByte(), (TransactionMode)reader.ReadByte());
         var (timeoutMs, durationMs, minIndex) = (reader.ReadInt32(), reader.ReadInt32(), reader.ReadSigned());
-        if (kind is < CallKind.Query or > CallKind.Rollback || (options & ~AllOptions) != 0 || mode > TransactionMode.ReadOnly)
+        if (kind is < CallKind.Query or > CallKind.Rollback || mode > TransactionMode.ReadOnly)
         {
-            throw Malformed("kind, option or mode");
+            throw Malformed("kind or mode");
         }
 
         var (database, id, transaction) = (reader.ReadText(), reader.ReadOptionalText(), reader.ReadOptionalText());

@@ -42,7 +42,6 @@ internal sealed class Execution
     /// <param name="statements">The statements.</param>
     /// <param name="seconds">The command timeout.</param>
     /// <exception cref="InvalidOperationException">The connection is closed, or its open transaction is not the command's.</exception>
-    /// <exception cref="DistDbException">A statement depends on this process's time zone (<see cref="LocalTime"/>).</exception>
     public static Execution Begin(
         DistDbConnection? connection,
         DistDbTransaction? transaction,
@@ -51,11 +50,6 @@ internal sealed class Execution
     )
     {
         var cluster = (connection ?? throw new InvalidOperationException("The command has no connection.")).Cluster;
-        if (connection.RefusesLocalTime && statements.Any(statement => LocalTime.IsUsedBy(statement.Sql, statement.Values)))
-        {
-            throw LocalTime.Refusal("The statement");
-        }
-
         connection.Transaction?.Open();
         return connection.Transaction == transaction
             ? new(connection, statements, DistDbConnection.ToTimeout(seconds))
@@ -412,7 +406,7 @@ internal sealed class Execution
         new(kind, statements)
         {
             Database = _connection.Database,
-            Options = options | (_connection.IsOffline ? CallOptions.Offline : default),
+            Options = options | _connection.ZoneOptions | (_connection.IsOffline ? CallOptions.Offline : default),
             MinIndex = route.Cluster.Index,
             Counters = _session.Counters,
         };

@@ -1,3 +1,6 @@
+using System.Text;
+using System.Text.Unicode;
+
 namespace DistDb.Data.Core;
 
 /// <summary>SQLite's five storage classes.</summary>
@@ -54,6 +57,10 @@ internal readonly record struct SqlValue
     public static SqlValue From(string value) => new(SqlValueKind.Text, 0, value);
 
     public static SqlValue From(byte[] value) => new(SqlValueKind.Blob, 0, value);
+
+    /// <summary>A text, or a blob if it is not valid UTF-8. A client would write replacement characters back as other bytes.</summary>
+    public static SqlValue FromUtf8(ReadOnlySpan<byte> text) =>
+        Utf8.IsValid(text) ? From(Encoding.UTF8.GetString(text)) : From(text.ToArray());
 
     /// <summary>Compares kind and content: blobs byte by byte, reals by their bits.</summary>
     public bool Equals(SqlValue other) =>

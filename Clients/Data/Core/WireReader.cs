@@ -95,7 +95,7 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
             SqlValueKind.Null => SqlValue.Null,
             SqlValueKind.Integer => SqlValue.From(ReadSigned()),
             SqlValueKind.Real => SqlValue.From(BitConverter.UInt64BitsToDouble(ReadFixed64())),
-            SqlValueKind.Text => SqlValue.From(ReadText()),
+            SqlValueKind.Text => SqlValue.FromUtf8(Take(ReadCount())),
             SqlValueKind.Blob => SqlValue.From(ReadBytes()),
             var kind => throw Unknown(kind),
         };

@@ -20,7 +20,7 @@ public sealed record DistDbTransactionOptions
     /// <summary>Whether a deferred transaction takes the write lock at its first write, as in SQLite.</summary>
     internal bool LocksAtFirstWrite { get; init; }
 
-    /// <summary>The consistency of its snapshot.</summary>
+    /// <summary>The consistency of its snapshot, and how its statements treat local time.</summary>
     internal Calls.CallOptions ReadOptions { get; init; }
 
     /// <summary>How long it may last; null for the nodes' limit.</summary>

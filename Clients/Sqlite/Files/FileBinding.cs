@@ -165,7 +165,6 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
 
         if (state != DatabaseState.Missing)
         {
-            database.RequireNoLocalTime();
             HasForeignKeys = database.HasForeignKeys();
         }
 

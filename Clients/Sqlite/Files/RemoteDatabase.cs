@@ -67,27 +67,6 @@ internal sealed class RemoteDatabase : IDisposable
     /// <summary>Whether it enforces foreign keys for connections that have not turned them off.</summary>
     public bool HasForeignKeys() => Run($"SELECT * FROM pragma_{Pragma.ForeignKeys}", OwnConsistency) is not 0L;
 
-    /// <summary>Throws if a default, view or trigger uses <see cref="LocalTime"/>, and the application would get wrong times.</summary>
-    public void RequireNoLocalTime()
-    {
-        if (!_connection.RefusesLocalTime)
-        {
-            return;
-        }
-
-        _connection.Consistency = OwnConsistency;
-        using var command = _connection.CreateCommand();
-        command.CommandText = "SELECT type, name, sql FROM sqlite_master WHERE sql LIKE '%localtime%' OR sql LIKE '%utc%'";
-        using var rows = command.ExecuteReader();
-        while (rows.Read())
-        {
-            if (LocalTime.IsUsedBy(rows.GetString(2), []))
-            {
-                throw ResultCodes.FileConflict(LocalTime.Refusal($"The {rows.GetString(0)} \"{rows.GetString(1)}\" of \"{Name}\"").Message);
-            }
-        }
-    }
-
     /// <summary>Throws <c>SQLITE_CANTOPEN</c> unless it exists, or may be and was created.</summary>
     public void Require(bool creates)
     {

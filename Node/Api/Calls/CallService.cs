@@ -105,6 +105,9 @@ internal sealed partial class CallService(
         };
     }
 
+    private static ClientAccess AccessOf(Call call, RunningCall running) =>
+        call.Has(CallOptions.RefusesLocalTime) ? running.Access with { RefusesLocalTime = true } : running.Access;
+
     private static ClientResult ResultOf(long? rowsAffected, RowSet? rows)
     {
         var result = new ClientResult
@@ -135,7 +138,7 @@ internal sealed partial class CallService(
     private async Task<CallError?> QueryAsync(Call call, RunningCall running, ICallOutput output)
     {
         var request = CallRequests.ToQuery(call);
-        var outcome = await queries.RunAsync(request, running.Access, running.Memory, running.Stopped);
+        var outcome = await queries.RunAsync(request, AccessOf(call, running), running.Memory, running.Stopped);
         if (outcome is QueryOutcome.Read read)
         {
             var first = new Answer([ResultOf(rowsAffected: null, read.First)], read.Index.Value) { HasMoreRows = read.Rest is not null };
@@ -204,7 +207,7 @@ internal sealed partial class CallService(
     private async Task<CallError?> BeginAsync(Call call, RunningCall running, ICallOutput output)
     {
         var steps = CallRequests.ToSteps(call);
-        var (kept, id) = await transactions.BeginAsync(steps, running.Access, running.Stopped);
+        var (kept, id) = await transactions.BeginAsync(steps, AccessOf(call, running), running.Stopped);
         try
         {
             var outcome = await transactions.RunAsync(kept, steps, running.Access, running.Memory, running.Stopped);

@@ -887,6 +887,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
                 LocksAtFirstWrite = begin.Mode == TransactionMode.Deferred && !request.IsConcurrent,
                 Client = request.Client,
                 Token = request.Access.Token,
+                RefusesLocalTime = request.Access.RefusesLocalTime,
                 AsOf = AsOf,
                 WithoutForeignKeys = _session.Settings.HasFlag(SessionSettings.WithoutForeignKeys),
             },

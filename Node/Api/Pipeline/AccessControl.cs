@@ -199,7 +199,7 @@ internal sealed class AccessControl(
         uses.Add(access.Token);
         var client = AddressOf(context);
         var watch = rule.Needed is null ? null : new RequestWatch(context, StoredToken.CallerOf(client, access.Token), authority);
-        context.Features.Set(access with { Client = client, Watch = watch });
+        context.Features.Set(access with { Client = client, Watch = watch, RefusesLocalTime = !RequestNames.IsInUtc(context.Request) });
         return watch is null ? next(context) : WatchAsync(context, watch, next);
     }
 

@@ -23,8 +23,11 @@ internal sealed record ClientAccess(StoredToken? Token)
     /// <summary>The client's address, or <see cref="ClientAddress.Application"/>.</summary>
     public string Client { get; init; } = "";
 
+    /// <inheritdoc cref="Commands.Caller.RefusesLocalTime"/>
+    public bool RefusesLocalTime { get; init; }
+
     /// <summary>The client and its token, for reads. Changes get theirs from <see cref="BeginChange"/>.</summary>
-    public Caller Caller => StoredToken.CallerOf(Client, Token);
+    public Caller Caller => StoredToken.CallerOf(Client, Token) with { RefusesLocalTime = RefusesLocalTime };
 
     /// <summary>The token's name, or null.</summary>
     public string? TokenName => Token?.Name;

@@ -14,6 +14,9 @@ internal static class RequestNames
     /// <summary>The header with which libSQL clients select a database.</summary>
     public const string NamespaceHeader = "x-namespace";
 
+    /// <summary>The header with which a client says that it runs in UTC.</summary>
+    public const string ZoneHeader = "Time-Zone";
+
     /// <summary>Clients often send <c>{}</c> where no body is needed.</summary>
     private const int EmptyBodyBytes = 2;
 
@@ -42,6 +45,10 @@ internal static class RequestNames
 
         return next(context);
     }
+
+    /// <summary>Whether the client has said that its local time is UTC.</summary>
+    public static bool IsInUtc(HttpRequest request) =>
+        request.Headers[ZoneHeader] is [var zone] && zone?.ToUpperInvariant() is "UTC" or "ETC/UTC";
 
     /// <summary>The error for the header <see cref="NamespaceHeader"/> outside of libSQL's protocol.</summary>
     public static RequestRejectedException UnusedNamespace() =>

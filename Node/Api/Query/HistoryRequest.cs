@@ -1,6 +1,7 @@
 using System.Globalization;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Api.Structured;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
 
@@ -20,7 +21,7 @@ internal static class HistoryRequest
         AddText("database", "\"database\" = ? COLLATE NOCASE");
         AddText("table", "\"table\" = ? COLLATE NOCASE");
         AddText("operation", "operation = ? COLLATE NOCASE");
-        AddText("contains", "instr(lower(query), lower(?)) > 0");
+        AddText("contains", Substring.ConditionOf("query", Find("contains") ?? ""));
         if (Find("node") is { } node)
         {
             Add("node = ?", SqlValue.From(ReadNumber("node", node, int.MaxValue)));

@@ -3,6 +3,7 @@ using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Structured;
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Statements;
 
 namespace DistDb.Node.Api.Query;
 
@@ -28,7 +29,27 @@ internal static class QueryRequestParser
             fields.Parameters = Arrange(new(sql, values)).Parameters;
         }
 
-        return fields.ToRequest();
+        var request = fields.ToRequest();
+        RequireNoForeignCounter(request.Statements);
+        return request;
+    }
+
+    /// <summary>Checks the statements of a request before the first one runs.</summary>
+    /// <exception cref="RequestRejectedException">One of them has a word from <see cref="ForeignCounters"/>.</exception>
+    public static void RequireNoForeignCounter(IReadOnlyList<Statement> statements)
+    {
+        for (var i = 0; i < statements.Count; i++)
+        {
+            if (ForeignCounters.FindRefusal(statements[i].Sql) is { } refusal)
+            {
+                throw new RequestRejectedException(
+                    SqliteErrors.Rejected(refusal) with
+                    {
+                        StatementIndex = statements.Count > 1 ? i : null,
+                    }
+                );
+            }
+        }
     }
 
     private static string? FindCommand(ReadOnlySpan<byte> body)

@@ -31,6 +31,7 @@ internal sealed class NodeProxy(ClusterTopology topology, TlsStore tls) : IDispo
         TransactionEndpoints.ViaHeader,
         RequestNames.KeyHeader,
         RequestNames.NamespaceHeader,
+        RequestNames.ZoneHeader,
     ];
 
     /// <summary>Response headers to return to the client.</summary>

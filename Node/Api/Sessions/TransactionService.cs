@@ -325,6 +325,7 @@ internal sealed class TransactionService(
             Duration = duration > durationMax ? durationMax : duration,
             Client = access.Client,
             Token = access.Token,
+            RefusesLocalTime = access.RefusesLocalTime,
         };
     }
 }

@@ -207,7 +207,7 @@ internal static class StructuredSql
                 return column + " BETWEEN ? AND ?";
             case ComparisonOperator.Contains:
                 values.Add(condition.Values[0]);
-                return $"instr(lower({column}), lower(?)) > 0";
+                return Substring.ConditionOf(column, condition.Values[0].Text);
             default:
                 values.Add(condition.Values[0]);
                 return $"{column} {Symbol(condition.Operator)} ?";

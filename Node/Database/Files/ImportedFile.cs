@@ -323,7 +323,7 @@ internal sealed class ImportedFile
         using var connection = OpenWriter();
         var check = new UsabilityCheck(connection);
         var report = check.Run(budget);
-        _warnings.AddRange(report.Warnings.Concat(_backup is null ? check.FindLocalTime() : report.Violations));
+        _warnings.AddRange(report.Warnings.Concat(_backup is null ? [] : report.Violations));
         return report.Violations is [] || _backup is not null
             ? null
             : Refuse(FailureCode.TooLarge, string.Join(' ', report.Violations.Take(ProblemsListedMax)));

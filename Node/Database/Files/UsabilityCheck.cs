@@ -119,15 +119,6 @@ internal sealed partial class UsabilityCheck(Connection connection)
         }
     }
 
-    /// <summary>
-    /// Finds definitions that had different results in the application's time zone. They do not concern a cluster's backup.
-    /// </summary>
-    public IEnumerable<string> FindLocalTime() =>
-        from definition in _schema
-        where LocalTime.IsUsedBy(definition.Sql, [])
-        select $"The {definition.Type} {SqlName.Quote(definition.Name)} uses 'localtime' or 'utc'. Nodes use UTC, so these modifiers "
-            + "convert nothing. If the application does not run in UTC, compute such times in the application.";
-
     /// <summary>Finds triggers that do what writes may not do. <see cref="ComputedContent"/> reports those that do not compile.</summary>
     private IEnumerable<string> CheckTriggers()
     {

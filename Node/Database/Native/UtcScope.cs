@@ -12,9 +12,15 @@ internal readonly ref struct UtcScope : IDisposable
     [ThreadStatic]
     private static bool _isActive;
 
+    [ThreadStatic]
+    private static long _conversionCount;
+
     private readonly bool _wasActive;
 
     public UtcScope() => (_wasActive, _isActive) = (_isActive, true);
+
+    /// <summary>How often SQLite has treated local time as UTC on this thread.</summary>
+    public static long ConversionCount => _conversionCount;
 
     /// <summary>Replaces the function that a library calls for <c>localtime</c>.</summary>
     public static unsafe void Register(Sqlite3 sqlite)
@@ -34,6 +40,8 @@ internal readonly ref struct UtcScope : IDisposable
         {
             return HostSystem.Current.TrySplitLocalTime(time, parts) ? 0 : 1;
         }
+
+        _conversionCount++;
 
         // SQLite moves all dates to the years 1970 to 2037 first. An exception would end the process.
         var seconds = *(long*)time;

@@ -57,6 +57,7 @@ internal sealed class DatabaseReader : IDisposable
     {
         SetLimit(left, cancellationToken);
         _connection.MayRequestMaintenance = limits.Caller.Role >= TokenRole.Write;
+        _runner.RefusesLocalTime = limits.Caller.RefusesLocalTime;
         if (!TryCompile(statement.Sql, out var prepared, out var failure))
         {
             return new ReadOutcome.Failed(failure);

@@ -45,6 +45,9 @@ internal sealed unsafe class RowCollector
     /// <summary>Whether the reservation could not grow. Then values are missing, and the caller must discard the rows.</summary>
     public bool LacksMemory { get; private set; }
 
+    /// <inheritdoc cref="StatementRunner.ReplacesInvalidText"/>
+    public bool ReplacesInvalidText { get; init; }
+
     /// <summary>The number of buffered rows.</summary>
     public int Count { get; private set; }
 
@@ -219,7 +222,9 @@ internal sealed unsafe class RowCollector
 
         if (Packed is not { } packed)
         {
-            return isText ? SqlValue.From(Encoding.UTF8.GetString(content)) : SqlValue.From(content.ToArray());
+            return !isText ? SqlValue.From(content.ToArray())
+                : ReplacesInvalidText ? SqlValue.From(Encoding.UTF8.GetString(content))
+                : SqlValue.FromUtf8(content);
         }
 
         packed.WriteByte((byte)(isText ? SqlValueKind.Text : SqlValueKind.Blob));

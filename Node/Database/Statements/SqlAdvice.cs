@@ -13,7 +13,21 @@ internal static partial class SqlAdvice
     private const string ChooseDatabase =
         "Choose the database with \"database\" in the request, Database in the connection string, or .use in distdb shell.";
 
+    private const string Describe = "SQLite has no DESCRIBE. Use PRAGMA table_info(t), or .schema t in distdb shell.";
+
     private static readonly string[] _otherStatements = ["INSERT", "REPLACE", "SELECT", "CREATE"];
+
+    /// <summary>The advice for each first word that only other databases have.</summary>
+    private static readonly Dictionary<string, string> _foreignVerbs = new(StringComparer.OrdinalIgnoreCase)
+    {
+        ["USE"] = $"SQLite has no USE. {ChooseDatabase}",
+        ["SHOW"] =
+            "SQLite has no SHOW. List the tables with SELECT name FROM sqlite_schema WHERE type = 'table', and the databases with "
+            + "GET /databases. In distdb shell, use .tables and .databases.",
+        ["TRUNCATE"] = "SQLite has no TRUNCATE. Use DELETE FROM t.",
+        ["DESCRIBE"] = Describe,
+        ["DESC"] = Describe,
+    };
 
     /// <summary>Adds advice to an error if there is some.</summary>
     /// <param name="connection">The connection that compiled the statement.</param>
@@ -26,7 +40,7 @@ internal static partial class SqlAdvice
                     $"{detail}. UPDATE and DELETE cannot have ORDER BY or LIMIT. Select the rows in a subquery: "
                     + "DELETE FROM t WHERE rowid IN (SELECT rowid FROM t ORDER BY a LIMIT 10).",
             },
-            var detail when detail.EndsWith(": syntax error", StringComparison.Ordinal) && IsAlterColumnTo(sql) => failure with
+            var detail when IsSyntaxError(detail) && IsAlterColumnTo(sql) => failure with
             {
                 Detail =
                     $"{detail}. ALTER TABLE ... ALTER COLUMN ... TO is an extension of libSQL, and DistDb uses SQLite. Create a new table "
@@ -47,15 +61,21 @@ internal static partial class SqlAdvice
             {
                 Detail = $"{detail}. A statement uses one database, so omit its name from the SQL. {ChooseDatabase}",
             },
-            var detail when IsSyntaxErrorAt(detail, sql, "USE") => failure with
-            {
-                Detail = $"{detail}. SQLite has no USE. {ChooseDatabase}",
-            },
-            var detail when IsSyntaxErrorAt(detail, sql, "SHOW") => failure with
+            var detail when IsSyntaxError(detail) && _foreignVerbs.TryGetValue(new SqlTokens(sql).Current.Text, out var advice) =>
+                failure with
+                {
+                    Detail = $"{detail}. {advice}",
+                },
+            var detail
+                when (IsSyntaxError(detail) || detail.StartsWith("unknown table option", StringComparison.Ordinal))
+                    && Engine().IsMatch(sql) => failure with
             {
                 Detail =
-                    $"{detail}. SQLite has no SHOW. List the tables with SELECT name FROM sqlite_schema WHERE type = 'table', and the "
-                    + "databases with GET /databases. In distdb shell, use .tables and .databases.",
+                    $"{detail}. SQLite has no storage engines or character sets. Remove ENGINE and the other options after the columns.",
+            },
+            var detail when Now().IsMatch(detail) || (IsSyntaxError(detail) && DefaultNow().IsMatch(sql)) => failure with
+            {
+                Detail = $"{detail}. SQLite has no NOW(). Use CURRENT_TIMESTAMP, which is in UTC.",
             },
             "cannot create triggers on shadow tables" => new(
                 FailureCode.Forbidden,
@@ -70,8 +90,7 @@ internal static partial class SqlAdvice
             _ => failure,
         };
 
-    private static bool IsSyntaxErrorAt(string detail, string sql, string firstWord) =>
-        detail.EndsWith(": syntax error", StringComparison.Ordinal) && new SqlTokens(sql).IsKeyword(firstWord);
+    private static bool IsSyntaxError(string detail) => detail.EndsWith(": syntax error", StringComparison.Ordinal);
 
     /// <summary>Whether a statement is libSQL's <c>ALTER TABLE t ALTER COLUMN a TO a ...</c>.</summary>
     private static bool IsAlterColumnTo(string sql)
@@ -124,6 +143,15 @@ internal static partial class SqlAdvice
 
     [GeneratedRegex("^table (?!sqlite_).* may not be indexed$")]
     private static partial Regex ShadowIndex();
+
+    [GeneratedRegex(@"\)\s*ENGINE\b", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    private static partial Regex Engine();
+
+    [GeneratedRegex(@"^(no such|unknown) function: now\b", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    private static partial Regex Now();
+
+    [GeneratedRegex(@"\bDEFAULT\s+NOW\(", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    private static partial Regex DefaultNow();
 
     [GeneratedRegex("^unknown database ")]
     private static partial Regex UnknownDatabase();

@@ -11,6 +11,24 @@ internal sealed unsafe class StatementRunner(Connection connection)
 {
     public const string ResultTooLarge = "The result exceeds the size limit; narrow it with WHERE, LIMIT or fewer columns.";
 
+    private static readonly Failure _localTime = new(
+        FailureCode.Forbidden,
+        "The statement converts between UTC and local time with 'localtime' or 'utc', itself or through a default, view or trigger. EF "
+            + "Core does so for DateTime's Now and Today. Nodes use UTC, so the result would be wrong in any other time zone. The "
+            + "statement has changed nothing. Store times in UTC, and convert them in the application. If UTC is what you want, send "
+            + "the header \"Time-Zone: UTC\", run the shell or the program with TZ=UTC, or add \"Accept UTC=true\" to DistDb's "
+            + "connection string (distdb run --keywords; AcceptUtc in AddDistDb).",
+        SqliteErrors.Error
+    );
+
+    private long _conversionsBefore;
+
+    /// <inheritdoc cref="Caller.RefusesLocalTime"/>
+    public bool RefusesLocalTime { get; set; }
+
+    /// <summary>Whether text that is not valid UTF-8 gets replacement characters; see <see cref="ProtocolVersion.ExactTexts"/>.</summary>
+    public bool ReplacesInvalidText { get; set; }
+
     /// <summary>The total result bytes that the next statements may return.</summary>
     public long ResultBytesLeft { get; set; }
 
@@ -25,6 +43,9 @@ internal sealed unsafe class StatementRunner(Connection connection)
 
     /// <summary>The rows that the last statement has scanned without an index so far.</summary>
     public long ScannedRows { get; private set; }
+
+    /// <summary>The error if the running statement has used local time although its client does not run in UTC; otherwise null.</summary>
+    private Failure? LocalTimeRefusal => RefusesLocalTime && UtcScope.ConversionCount != _conversionsBefore ? _localTime : null;
 
     /// <summary>Executes a statement to its end. The caller resets it, and rolls back the effects of a failed one.</summary>
     /// <param name="statement">The statement; not running.</param>
@@ -61,6 +82,9 @@ internal sealed unsafe class StatementRunner(Connection connection)
         try
         {
             failure = Step(statement, collectRows, observer, out rows);
+
+            // A wrong time can also be the reason for a violated constraint.
+            failure = failure is null or { Code: FailureCode.Constraint } ? LocalTimeRefusal ?? failure : failure;
         }
         finally
         {
@@ -123,14 +147,14 @@ internal sealed unsafe class StatementRunner(Connection connection)
                 if (isEnough(rows))
                 {
                     connection.ThrowIfChecksumWasWrong();
-                    return connection.Limit.Exceeded;
+                    return LocalTimeRefusal ?? connection.Limit.Exceeded;
                 }
             }
 
             connection.ThrowIfChecksumWasWrong();
             rows ??= new(statement, memory);
             isDone = code == Sqlite3.Done;
-            return isDone ? connection.Limit.Exceeded : SqliteErrors.ToFailure(connection, code);
+            return isDone ? LocalTimeRefusal ?? connection.Limit.Exceeded : SqliteErrors.ToFailure(connection, code);
         }
         finally
         {
@@ -143,6 +167,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
         connection.Authorizer.BeginStep(statement.Context);
         connection.Authorizer.Bypass = false;
         connection.Limit.Arm();
+        _conversionsBefore = UtcScope.ConversionCount;
     }
 
     private void EndSteps(PreparedStatement statement)
@@ -162,7 +187,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
             observer?.OnRow(statement);
             if (collectRows)
             {
-                collector ??= new(statement, ResultMemory);
+                collector ??= new(statement, ResultMemory) { ReplacesInvalidText = ReplacesInvalidText };
                 var bytes = KeptBytesLeft < 0 ? collector.Skip() : collector.Add(ResultBytesLeft);
                 ResultBytesLeft -= bytes;
                 KeptBytesLeft -= bytes;

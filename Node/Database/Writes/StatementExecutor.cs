@@ -196,6 +196,8 @@ internal sealed class StatementExecutor(
         _runner.ResultBytesLeft = scope?.Mode == ExecutionMode.Proposal ? options.ResultBytesMax : scope?.Rights.ResultBytesMax ?? 0;
         _runner.KeptBytesLeft = scope?.Rights.ResultBytesMax ?? 0;
         _runner.ResultMemory = scope?.Rights.ResultMemory;
+        _runner.RefusesLocalTime = scope?.Rights.RefusesLocalTime == true;
+        _runner.ReplacesInvalidText = scope?.Protocol < ProtocolVersion.ExactTexts;
         (connection.Authorizer.IsDescribing, connection.Authorizer.Bypass) = (false, true);
         connection.Authorizer.IsReplaying = scope?.Mode == ExecutionMode.Replay;
         connection.MayRequestMaintenance =

@@ -10,11 +10,16 @@ namespace DistDb.Node.Database.Writes;
 /// </summary>
 internal sealed class StatisticsTable(Connection connection, WriterSchema schema)
 {
-    /// <summary>The number of rows to examine in each index, as in <c>PRAGMA optimize</c>. The remaining rows are only counted.</summary>
-    private const int AnalysisLimit = 2000;
+    /// <summary>The fewest rows to examine in each index, as in <c>PRAGMA optimize</c>. The remaining rows are only counted.</summary>
+    private const int SampleMin = 2000;
+
+    /// <summary>The most rows to examine in an index that has no statistics to lose. That takes a fraction of a second.</summary>
+    private const int FirstSampleMax = 1_000_000;
 
     /// <summary>Returns the number of rows that a table had when it was analyzed; nothing if it never was.</summary>
     private const string ReadAnalyzed = "SELECT ifnull(max(CAST(stat AS INTEGER)), 0) FROM main.sqlite_stat1 WHERE tbl = ?1 GROUP BY tbl";
+
+    private const string FindTableOfIndex = "SELECT tbl_name FROM main.sqlite_schema WHERE type = 'index' AND name = ?1";
 
     private const string FindNewIndex = """
         SELECT name FROM main.sqlite_schema WHERE type = 'index' AND tbl_name = ?1 COLLATE NOCASE
@@ -32,6 +37,7 @@ internal sealed class StatisticsTable(Connection connection, WriterSchema schema
     /// writer, although it changes nothing (findings/sqlite-optimize-debug-needs-writer.sh).
     /// </summary>
     /// <inheritdoc cref="StatisticsUpdate.Request" path="/param"/>
+    /// <returns>The names of tables, and of new indexes on tables whose other statistics are current.</returns>
     public List<string> FindOutdated(long rowsMin)
     {
         if (schema.Fault is not null)
@@ -45,43 +51,57 @@ internal sealed class StatisticsTable(Connection connection, WriterSchema schema
             .Select(sql => new SqlTokens(sql[ListedPrefix.Length..]).Take().Text);
         List<string> tables = [.. listed.Where(table => !table.StartsWith(InternalSchema.Prefix, StringComparison.Ordinal))];
         var hasAny = tables.Count > 0 && Exists(connection);
-        return tables.FindAll(table =>
-            hasAny && connection.ReadTexts(ReadAnalyzed, table) is [var rows]
-                ? IsOutdated(table, rows)
-                : rowsMin == 0 || HasRows(table, rowsMin)
-        );
+        return
+        [
+            .. tables.SelectMany(table =>
+                hasAny && ReadAnalyzedRows(table) is { } rows
+                    ? (HasOtherSize(table, rows) ? [table] : connection.ReadTexts(FindNewIndex, table))
+                : rowsMin == 0 || HasRows(table, rowsMin) ? [table]
+                : []
+            ),
+        ];
     }
 
-    /// <summary>Analyzes tables within a write. The results depend only on their rows, so they are the same on all replicas.</summary>
-    /// <returns>Why a table cannot be analyzed, or null.</returns>
-    public Failure? Analyze(IEnumerable<string> tables)
+    /// <summary>Analyzes tables and indexes within a write. The results depend only on rows, so all replicas get the same.</summary>
+    /// <returns>Why one of them cannot be analyzed, or null.</returns>
+    public Failure? Analyze(IEnumerable<string> names, int protocol)
     {
         schema.OnChanging(isAnalyze: true);
-        connection.RunInternal($"PRAGMA analysis_limit = {AnalysisLimit}");
         try
         {
-            return tables
-                .Select(table => connection.RunForClient($"ANALYZE main.{SqlName.Quote(table)}"))
-                .FirstOrDefault(f => f is not null);
+            return names.Select(AnalyzeOne).FirstOrDefault(failure => failure is not null);
         }
         finally
         {
             connection.RunInternal("PRAGMA analysis_limit = 0");
         }
+
+        Failure? AnalyzeOne(string name)
+        {
+            var rowCount = protocol >= ProtocolVersion.GrowingSamples && Exists(connection) ? SampleOf(name) : 0;
+            connection.RunInternal($"PRAGMA analysis_limit = {Math.Clamp(rowCount, SampleMin, int.MaxValue)}");
+            return connection.RunForClient($"ANALYZE main.{SqlName.Quote(name)}");
+        }
     }
+
+    /// <summary>
+    /// A sample of n rows never finds more than about n rows for one key, so it makes an index on a flag look selective. New statistics
+    /// therefore rest on as many rows as the table had at its last analysis, which may have been a complete one.
+    /// </summary>
+    private long SampleOf(string name) =>
+        connection.ReadTexts(FindTableOfIndex, name) is [var table]
+            ? Math.Min(ReadAnalyzedRows(table) ?? 0, FirstSampleMax)
+            : ReadAnalyzedRows(name) ?? 0;
+
+    private long? ReadAnalyzedRows(string table) =>
+        connection.ReadTexts(ReadAnalyzed, table) is [var rows] ? long.Parse(rows, CultureInfo.InvariantCulture) : null;
 
     /// <summary>
     /// Confirms SQLite's choice, which rests on an estimate. If the first rows of a table are much wider than the others, that estimate
     /// never matches the statistics, and all nodes would analyze the table again and again.
     /// </summary>
-    private bool IsOutdated(string table, string analyzedRows)
+    private bool HasOtherSize(string table, double before)
     {
-        if (connection.ReadTexts(FindNewIndex, table).Count > 0)
-        {
-            return true;
-        }
-
-        var before = double.Parse(analyzedRows, CultureInfo.InvariantCulture);
         var now = double.Parse(connection.ReadTexts($"SELECT count(*) FROM main.{SqlName.Quote(table)}")[0], CultureInfo.InvariantCulture);
         return now > 2 * before || before > 2 * now;
     }

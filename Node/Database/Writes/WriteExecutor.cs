@@ -237,7 +237,7 @@ internal sealed class WriteExecutor(
     private WriteOutcome UpdateStatistics(EntryContext entry, List<string> tables, int ordinal)
     {
         savepoint.Begin(ordinal);
-        if (statistics.Analyze(tables) is { } failure)
+        if (statistics.Analyze(tables, entry.Protocol) is { } failure)
         {
             savepoint.Rollback();
             return new WriteOutcome.Failed(failure);

@@ -16,6 +16,9 @@ internal readonly record struct WriteRights(bool MayChangeSchema, TokenRole Role
     /// <summary>Reserves memory for rows as they are collected; null if <see cref="ResultBytesMax"/> is already reserved.</summary>
     public MemoryReservation? ResultMemory { get; init; }
 
+    /// <inheritdoc cref="Caller.RefusesLocalTime"/>
+    public bool RefusesLocalTime { get; init; }
+
     /// <summary>Whether the write runs on a tentative copy, where epochs do not apply and no receipt is stored.</summary>
     public bool IsTentative { get; init; }
 

@@ -57,8 +57,11 @@ internal sealed record TransactionOptions
     /// <summary>The client's token, or null.</summary>
     public StoredToken? Token { get; init; }
 
+    /// <inheritdoc cref="Commands.Caller.RefusesLocalTime"/>
+    public bool RefusesLocalTime { get; init; }
+
     /// <summary>The client and its token.</summary>
-    public Caller Caller => StoredToken.CallerOf(Client, Token);
+    public Caller Caller => StoredToken.CallerOf(Client, Token) with { RefusesLocalTime = RefusesLocalTime };
 
     /// <summary>
     /// How long other clients may have to wait for the transaction, at most 24 days; null for <see cref="TransactionLimits.Timeout"/>.

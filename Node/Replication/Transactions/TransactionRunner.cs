@@ -349,6 +349,7 @@ internal sealed class TransactionRunner(
         var rights = new WriteRights(rules.MayChangeSchema(journal.Master ?? self.Value, caller.Client), caller.Role, limits.ResultBytesMax)
         {
             ResultMemory = rows,
+            RefusesLocalTime = caller.RefusesLocalTime,
             KeepsDamaged = damage.KeepsDamaged,
             FollowerRoom = () => disks.FollowerRoom,
             LogTimeMs = databases.LastTimeMs,

@@ -55,6 +55,7 @@ internal sealed class WriteAdmission(
             TakeArchiveRoom = archive is null ? null : (bytes, use) => archive.Take(write.Command.Database, bytes, use, disks.FollowerRoom),
             LogTimeMs = databases.LastTimeMs,
             DiscardsRows = write.IsDetached,
+            RefusesLocalTime = write.Command.RefusesLocalTime,
             Interruption = run.Interruption,
         };
 

@@ -140,7 +140,6 @@ public sealed class ImportedFileTests : IDisposable
     [InlineData("CREATE TABLE c(p REFERENCES gone)", "*table \"c\" refers to the table \"gone\", which does not exist*")]
     [InlineData("CREATE TABLE t(id DEFAULT (uuid4()))", "*default of the column \"id\" of the table \"t\" fails*uuid4*")]
     [InlineData("CREATE TABLE t(a DEFAULT (sqlite_version()))", "*default of the column \"a\"*not available in writes*")]
-    [InlineData("CREATE TABLE t(a DEFAULT (datetime('now', 'localtime')))", "The table \"t\" uses 'localtime'*")]
     [InlineData("CREATE TABLE t(v F64_BLOB(2))", "*column \"v\" of the table \"t\"*F64_BLOB(2)*vector32*")]
     [InlineData("CREATE TABLE t(v float1bit (8))", "*column \"v\"*vector32*")]
     [InlineData(

@@ -127,6 +127,12 @@ public sealed class PragmaTests : IDisposable
     [InlineData("SELECT * FROM school.students", "no such table: school.students. A statement uses one database*")]
     [InlineData("use school", "*SQLite has no USE. Choose the database with*")]
     [InlineData("SHOW TABLES", "*SQLite has no SHOW. List the tables with*")]
+    [InlineData("truncate table students", "*SQLite has no TRUNCATE*DELETE FROM*")]
+    [InlineData("DESCRIBE students", "*SQLite has no DESCRIBE*table_info*")]
+    [InlineData("desc students", "*SQLite has no DESCRIBE*table_info*")]
+    [InlineData("CREATE TABLE e (a) ENGINE=InnoDB DEFAULT CHARSET=utf8", "*no storage engines*")]
+    [InlineData("SELECT now()", "*SQLite has no NOW()*CURRENT_TIMESTAMP*")]
+    [InlineData("CREATE TABLE e (a DATETIME DEFAULT NOW())", "*SQLite has no NOW()*CURRENT_TIMESTAMP*")]
     [InlineData("SELECT * FROM main.students", "no such table: main.students")]
     public void Habits_from_other_databases_get_a_hint(string sql, string expected) =>
         _db.Query(sql).Should().BeOfType<Node.Database.Reads.ReadOutcome.Failed>().Which.Failure.Detail.Should().Match(expected);

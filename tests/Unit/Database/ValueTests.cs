@@ -49,10 +49,10 @@ public sealed class ValueTests : IDisposable
     }
 
     [Fact]
-    public void Invalid_UTF8_is_read_with_replacement_characters()
+    public void Invalid_UTF8_is_read_as_its_bytes()
     {
         _database.Do("CREATE TABLE t(a)", "INSERT INTO t VALUES (CAST(x'61ff62' AS TEXT))");
-        _database.Value("SELECT a FROM t").Text.Should().Be("a\ufffdb");
+        _database.Value("SELECT a FROM t").Blob.Should().Equal(0x61, 0xff, 0x62);
     }
 
     [Fact]

@@ -355,7 +355,9 @@ export class Connection {
   }
 
   #headers(): Record<string, string> {
-    return this.#token === null ? {} : { Authorization: `Bearer ${this.#token}` }
+    // A node converts local time in SQL only for a client that runs in UTC.
+    const zone = { 'Time-Zone': Intl.DateTimeFormat().resolvedOptions().timeZone }
+    return this.#token === null ? zone : { ...zone, Authorization: `Bearer ${this.#token}` }
   }
 
   #set(change: Partial<ConnectionState>): void {

@@ -20,6 +20,18 @@ export function columnsOf({ columns, types }: { columns: readonly string[]; type
   return columns.map((name, i) => ({ name, type: types[i] ?? null }))
 }
 
+/** The condition that an expression contains a parameter, regardless of case, like the node's `contains`. `lower` knows only ASCII. */
+export function containsSql(expression: string, parameter: string, part: string): string {
+  const capitals = new Set([...part].filter(letter => letter > '\x7f').map(letter => letter.toUpperCase()))
+  const pairs = [...capitals].flatMap(capital =>
+    [capital.toLowerCase(), 'ς']
+      .filter(letter => letter !== capital && [...letter].length === 1 && letter.toUpperCase() === capital)
+      .map(letter => `char(${letter.codePointAt(0)}), char(${capital.codePointAt(0)})`),
+  )
+  const fold = (text: string) => pairs.reduce((sql, pair) => `replace(${sql}, ${pair})`, `lower(${text})`)
+  return `instr(${fold(expression)}, ${fold(parameter)}) > 0`
+}
+
 /** SQLite's type affinities (https://www.sqlite.org/datatype3.html, section 3.1). */
 export type Affinity = 'integer' | 'text' | 'blob' | 'real' | 'numeric'
 

@@ -235,8 +235,7 @@ public sealed class RunToolTests(SharedCluster shared) : IClassFixture<SharedClu
 
         (await RunAsync(ExitCode.Failure, $"TZ=America/New_York {Run} -- {_application} --now a.db"))
             .Should()
-            .Contain("The statement converts between UTC and local time")
-            .And.Contain("America/New_York");
+            .Contain("The statement converts between UTC and local time");
         (
             await RunAsync(
                 ExitCode.Success,
@@ -247,7 +246,13 @@ public sealed class RunToolTests(SharedCluster shared) : IClassFixture<SharedClu
             .Contain("a.db: 1970-01-01 00:00:00");
         (await RunAsync(ExitCode.Failure, $"TZ=Europe/London {Run} -- {_application} a.db '{Insert}'"))
             .Should()
-            .Contain("The table \"d\" of \"zoned\" converts");
+            .Contain("The statement converts between UTC and local time");
+        (await RunAsync(ExitCode.Failure, $"TZ=Asia/Tokyo distdb shell --database zoned -c 'BEGIN; {Insert}; COMMIT'"))
+            .Should()
+            .Contain("The statement converts between UTC and local time");
+        (await RunAsync(ExitCode.Success, "TZ=Asia/Tokyo distdb shell --database zoned --csv -c 'SELECT count(*) AS n FROM d'"))
+            .Should()
+            .Match("n*1*");
     }
 
     [Theory]

@@ -4,7 +4,7 @@ import { describe } from '../../api/errors'
 import { parseJson, toJson } from '../../api/json'
 import { ownQuery } from '../../api/queryRows'
 import type { RowsAnswer, SqlValue } from '../../api/types'
-import { quoteName } from '../../components/sqlValues'
+import { containsSql, quoteName } from '../../components/sqlValues'
 import { useConnection } from '../../state/cluster'
 import type { Place } from './editing'
 import type { Condition } from './filters'
@@ -72,7 +72,7 @@ function countOf(table: string, condition: Condition): { query: string; params: 
       }
 
       params.push(value)
-      return operator === 'contains' ? `instr(lower(${name}), lower(?)) > 0` : `${name} ${symbols[operator]} ?`
+      return operator === 'contains' ? containsSql(name, '?', String(value)) : `${name} ${symbols[operator]} ?`
     }),
   )
   const where = terms.length > 0 ? ` WHERE ${terms.join(' AND ')}` : ''

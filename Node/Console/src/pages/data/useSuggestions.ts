@@ -1,7 +1,7 @@
 import { useMemo } from 'react'
 import { queryRows } from '../../api/queryRows'
 import type { Table } from '../../api/types'
-import { quoteName } from '../../components/sqlValues'
+import { containsSql, quoteName } from '../../components/sqlValues'
 import type { Suggest } from '../../components/Suggestions'
 import { useConnection } from '../../state/cluster'
 import { labelSqlOf, type ForeignKey } from './foreignKeys'
@@ -21,11 +21,11 @@ export function useSuggestions(
     const searchIn = ({ parent, parentColumns }: ForeignKey): Suggest => {
       const value = quoteName(parentColumns[0]!)
       const label = labelSqlOf(tables.find(t => t.name === parent)!) ?? "''"
-      // Exact matches first, because a short number is also part of many others.
-      const query = `SELECT ${value}, ${label} FROM ${quoteName(parent)}
-        WHERE ${value} IS NOT NULL AND (instr(${value}, ?1) = 1 OR instr(lower(${label}), lower(?1)) > 0)
-        ORDER BY ${value} <> ?1, ${label}, ${value} LIMIT ${suggestionsMax}`
       return async (text, signal) => {
+        // Exact matches first, because a short number is also part of many others.
+        const query = `SELECT ${value}, ${label} FROM ${quoteName(parent)}
+          WHERE ${value} IS NOT NULL AND (instr(${value}, ?1) = 1 OR ${containsSql(label, '?1', text)})
+          ORDER BY ${value} <> ?1, ${label}, ${value} LIMIT ${suggestionsMax}`
         const rows = await queryRows(connection, database, query, signal, { params: [text], timeoutMs })
         return rows.map(([value, label]) => ({ value: value!, label: String(label ?? '') }))
       }

@@ -1,5 +1,6 @@
 import { useMemo } from 'react'
 import type { SqlValue } from '../../api/types'
+import { containsSql } from '../../components/sqlValues'
 import { hrefOf, useParams, withParams } from '../../state/route'
 import { useUrlDraft } from '../../state/useUrlDraft'
 
@@ -64,7 +65,7 @@ export function conditionsOf({ node, client, database, table, operation, text, f
     ['"database" = ? COLLATE NOCASE', database],
     ['"table" = ? COLLATE NOCASE', table.trim()],
     ['operation = ? COLLATE NOCASE', operation.trim()],
-    ['instr(lower(query), lower(?)) > 0', text],
+    [containsSql('query', '?', text), text],
     ['time >= ?', utcOf(from)],
     ['time <= ?', utcOf(to)],
   ]
