@@ -6,7 +6,7 @@ namespace DistDb.Node.Commands;
 internal abstract record Operation
 {
     /// <summary>The <see cref="ProtocolVersion"/> that the cluster must use before this operation may be in the log.</summary>
-    public virtual int Protocol => ProtocolVersion.Oldest;
+    public virtual int Protocol => ProtocolVersion.OldestPeer;
 
     /// <summary>The lowest role that may request it.</summary>
     public virtual TokenRole NeededRole => TokenRole.Admin;
@@ -102,8 +102,6 @@ internal sealed record LoadDatabaseOperation(string Name, string Staging, long B
     /// </summary>
     public DatabaseOrigin? Origin { get; init; }
 
-    public override int Protocol => Origin is null ? ProtocolVersion.Oldest : ProtocolVersion.Timelines;
-
     public override string Target => Name;
 }
 
@@ -124,10 +122,7 @@ internal sealed record UseProtocolOperation(int Version) : Operation
 /// Takes the log's time back to the time of this entry, which the leader reads from the voters' clocks. An operator uses it after most
 /// clocks were ahead. It needs all lanes, because a write that was executed before it would bring the wrong time back.
 /// </summary>
-internal sealed record ResetTimeOperation : Operation
-{
-    public override int Protocol => ProtocolVersion.TimeResets;
-}
+internal sealed record ResetTimeOperation : Operation;
 
 /// <summary>Begins a new timeline, or records the ancestors of a cluster that starts from a backup (docs/adr/0057).</summary>
 /// <param name="Timeline">The cluster's timeline from this entry on.</param>
@@ -137,8 +132,6 @@ internal sealed record SetTimelineOperation(Timeline Timeline, Guid Replaces) : 
 {
     /// <summary>Sets <see cref="Lineage.LacksMain"/>.</summary>
     public bool LacksMain { get; init; }
-
-    public override int Protocol => ProtocolVersion.Timelines;
 }
 
 /// <summary>Creates a token for clients. Only its hash is stored; its owner alone knows the token.</summary>

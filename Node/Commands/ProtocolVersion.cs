@@ -8,7 +8,7 @@ internal static class ProtocolVersion
 {
     /// <summary>
     /// The version of a log entry or a cluster file that does not store one. It belongs to the unpublished release 0.4, whose rules are no
-    /// longer implemented. The stored formats still depend on it, and 0.5.0 sends it in its hello.
+    /// longer implemented. The stored formats still depend on it.
     /// </summary>
     public const int Unmarked = 17;
 
@@ -28,7 +28,8 @@ internal static class ProtocolVersion
     public const int Oldest = Release05;
 
     /// <summary>
-    /// The version that a peer must support. An older node would write to its copy of our files without updating the checksums.
+    /// The version that a peer must support, and the oldest that a new entry can have. An older node would write to its copy of our files
+    /// without updating the checksums.
     /// </summary>
     public const int OldestPeer = Release07;
 
@@ -44,20 +45,11 @@ internal static class ProtocolVersion
     /// <summary>Gate: the hash of a write includes the results that are stored for its idempotency key.</summary>
     public const int HashedResults = Release06;
 
-    /// <summary>Gate: the cluster's state contains its timeline, and the origins of databases that were restored or moved.</summary>
-    public const int Timelines = Release06;
-
-    /// <summary>Gate: an entry can contain a <see cref="ChangePurge"/>.</summary>
-    public const int ChangePurges = Release06;
-
     /// <summary>Gate: a <see cref="ChangePurge"/> also deletes the expired results of writes with an idempotency key.</summary>
     public const int ResultPurges = Release07;
 
-    /// <summary>Gate: an entry can contain a <see cref="ResetTimeOperation"/>.</summary>
+    /// <summary>Gate: the time of an entry can be earlier than that of its database, after a <see cref="ResetTimeOperation"/>.</summary>
     public const int TimeResets = Release07;
-
-    /// <summary>Gate: an entry can contain a <see cref="StatisticsUpdate"/>.</summary>
-    public const int StatisticsUpdates = Release07;
 
     /// <summary>Gate: the master adds the checksums to a file before it stages that file for a restore or import.</summary>
     public const int PageChecksums = Release07;

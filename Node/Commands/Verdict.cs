@@ -8,9 +8,6 @@ namespace DistDb.Node.Commands;
 /// restored or repaired after that.</param>
 internal abstract record VerdictOperation(string Name, long ComparedAt) : Operation
 {
-    /// <summary>No cluster has to raise its version first, because only nodes that know verdicts may connect.</summary>
-    public override int Protocol => ProtocolVersion.Oldest;
-
     /// <summary>Whether clients write to a file. The cluster's file and the query history get no marks and no alarms.</summary>
     public static bool IsOfClients(string name) => name != DatabaseName.Cluster && name != DatabaseName.HistoryQuery.Value;
 }

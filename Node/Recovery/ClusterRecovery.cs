@@ -94,7 +94,7 @@ internal static class ClusterRecovery
     }
 
     /// <param name="timeMs">The latest time of all entries.</param>
-    /// <param name="timeline">The timeline at the end of the log; null if the cluster's protocol cannot record it.</param>
+    /// <param name="timeline">The timeline at the end of the log; null if the cluster has no id yet.</param>
     private static RecoverySummary Summarize(NodeFolder folder, RaftStorage log, out long timeMs, out Timeline? timeline)
     {
         var path = folder.DatabasePath(DatabaseName.Cluster);
@@ -160,24 +160,17 @@ internal static class ClusterRecovery
     /// <summary>The latest time and the timeline, including the entries that are not applied yet.</summary>
     private static (long TimeMs, Timeline? Timeline) ReadEnd(RaftStorage log, DatabaseSet databases)
     {
-        var (timeMs, stored, protocol) = (databases.LastTimeMs, databases.Cluster.Lineage.Committed, databases.Cluster.Protocol);
+        var (timeMs, stored) = (databases.LastTimeMs, databases.Cluster.Lineage.Committed);
         var applied = LogIndex.Max(log.BaseIndex, new(databases.PositionOf(DatabaseName.Cluster)));
         for (var index = applied.Next; index <= log.LastIndex; index = index.Next)
         {
-            switch (log.Read(index, index, 0)[0].ReadCommand())
+            if (log.Read(index, index, 0)[0].ReadCommand() is WriteBatch batch)
             {
-                case BootstrapCommand bootstrap:
-                    protocol = Math.Max(protocol, bootstrap.Protocol);
-                    break;
-                case WriteBatch batch:
-                    (timeMs, stored) = (Math.Max(timeMs, batch.TimeMs), stored.After(batch.Writes[^1].Command.Operation));
-                    protocol = Math.Max(protocol, batch.Writes[^1].Command.Operation?.Protocol ?? 0);
-                    break;
+                (timeMs, stored) = (Math.Max(timeMs, batch.TimeMs), stored.After(batch.Writes[^1].Command.Operation));
             }
         }
 
-        var timeline = stored.Timeline ?? ((log.ClusterId ?? databases.Cluster.Id) is { } id ? new(id) : null);
-        return (timeMs, protocol >= ProtocolVersion.Timelines ? timeline : null);
+        return (timeMs, stored.Timeline ?? ((log.ClusterId ?? databases.Cluster.Id) is { } id ? new(id) : null));
     }
 
     private static WriteBatch BatchOf(Operation operation, NodeId node, long timeMs) =>

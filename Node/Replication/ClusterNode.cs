@@ -323,9 +323,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         _sqlite.Sweep(Readiness.IsReady);
         _masterRole.Sweep(Readiness.IsReady);
         _statistics.Sweep(Readiness.IsReady);
-        _changeExpiry.Sweep(
-            Readiness.IsReady && _replica.Raft.Leadership.IsLeader && _replica.Applied.Rules.Protocol >= ProtocolVersion.ChangePurges
-        );
+        _changeExpiry.Sweep(Readiness.IsReady && _replica.Raft.Leadership.IsLeader);
         if (!_replica.State.IsDraining)
         {
             _readinessLog.Sweep();

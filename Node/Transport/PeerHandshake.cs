@@ -148,11 +148,6 @@ internal sealed class PeerHandshake(params IReadOnlyList<byte[]> secrets)
     /// <summary>The session key, known only to the two nodes. Available after the verdict.</summary>
     public byte[] DeriveSessionKey() => Derive("session");
 
-    /// <summary>The reason for rejecting a node that is too old or too new.</summary>
-    internal static string OtherVersion(int version) =>
-        $"the peer uses protocol version {version}, this node version {ProtocolVersion.Current}; run the same version on all nodes, "
-        + "or two consecutive releases. Nodes older than 0.5 must be upgraded to DistDb 0.5.0 first";
-
     private static void CheckHello(ReadOnlySpan<byte> hello)
     {
         if (!hello.StartsWith(_magic))
@@ -162,12 +157,15 @@ internal sealed class PeerHandshake(params IReadOnlyList<byte[]> secrets)
 
         try
         {
-            // In other versions, the data after the version number may have any format. The hello of 0.5.0 names the oldest version
-            // that it supports, so only the identity shows whether a node is too old.
+            // In other versions, the data after the version number may have any format. A hello names the oldest version that
+            // its node can read, so only the identity shows whether a node is too old.
             var reader = new WireReader(hello[_magic.Length..]);
             if (reader.ReadInt32() is (< ProtocolVersion.Unmarked or > ProtocolVersion.Current) and var version)
             {
-                throw new PeerRefusedException(OtherVersion(version));
+                throw new PeerRefusedException(
+                    $"the peer uses protocol version {version}, this node version {ProtocolVersion.Current}; run the same version on all "
+                        + "nodes, or two consecutive releases"
+                );
             }
 
             reader.ReadRaw(NonceBytes);

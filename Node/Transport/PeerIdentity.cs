@@ -66,7 +66,7 @@ internal sealed record PeerIdentity
     public int Protocol { get; init; } = ProtocolVersion.Current;
 
     /// <summary>The <see cref="ProtocolVersion"/> that its cluster uses, as far as it knows. It rejects nodes that lack it.</summary>
-    public int ClusterProtocol { get; init; } = ProtocolVersion.Oldest;
+    public int ClusterProtocol { get; init; } = ProtocolVersion.OldestPeer;
 
     /// <summary>Whether its operator wants the cluster to stay compatible with the previous release.</summary>
     public bool PostponesUpgrade { get; init; }
@@ -116,11 +116,6 @@ internal sealed record PeerIdentity
             return other.LogId == self.LogId
                 ? $"the peer is this node ({self.Node}) itself, or uses a copy of its data directory; check the addresses"
                 : $"the peer also has the id {other.Node}; each node needs a unique id";
-        }
-
-        if (other.Protocol < ProtocolVersion.Oldest)
-        {
-            return PeerHandshake.OtherVersion(other.Protocol);
         }
 
         if (other.Protocol < ProtocolVersion.OldestPeer)
@@ -236,10 +231,8 @@ internal sealed record PeerIdentity
             Protocol = reader.ReadInt32(),
             IsAdvertised = reader.ReadBool(),
             IsBulk = reader.ReadBool(),
-
-            // The identity of 0.4 ends here. It must be readable, so that such a node is rejected with advice.
-            ClusterProtocol = reader.AtEnd ? ProtocolVersion.Unmarked : reader.ReadInt32(),
-            PostponesUpgrade = !reader.AtEnd && reader.ReadBool(),
+            ClusterProtocol = reader.ReadInt32(),
+            PostponesUpgrade = reader.ReadBool(),
             ClaimsAcceptor = !reader.AtEnd && reader.ReadBool(),
             Members = reader.AtEnd ? [] : [.. reader.ReadBytes().ToArray().Select(id => (int)id)],
             Voters = reader.AtEnd ? [] : [.. reader.ReadBytes().ToArray().Select(id => (int)id)],

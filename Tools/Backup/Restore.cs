@@ -156,9 +156,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
             await using var connection = cluster.Connect(_main, settings.Timeout);
             await connection.QueryAsync("SELECT 1", cancellation);
             var status = await cluster.SendAsync(node => cluster.Client.GetStatusAsync(node, cancellation), cancellation);
-
-            // A cluster with DistDb 0.5 reports only its id.
-            own = status.Timeline?.ToTimeline() ?? (status.ClusterId is { } id ? new(id) : null);
+            own = status.Timeline?.ToTimeline();
             _end = own is null ? null : new(own.Id, Math.Max(connection.Cluster.Index, status.CommitIndex), nowMs);
         }
 

@@ -154,18 +154,15 @@ public sealed class ChangeFeedTests
         await RequireStoredAsync(cluster);
     }
 
-    [ScenarioTheory]
-    [InlineData(true, "protocol of version 0.5")]
-    [InlineData(false, "purge_changes is not available")]
-    public async Task A_purge_is_refused_before_the_upgrade_and_as_the_SQL_of_a_client(bool isPostponed, string reason)
+    [Scenario]
+    public async Task A_purge_is_refused_as_the_SQL_of_a_client()
     {
-        var options = ScenarioCluster.Options.Maintenance with { PostponesUpgrade = isPostponed };
-        await using var cluster = await ScenarioCluster.StartAsync(_ => ScenarioCluster.Options with { Maintenance = options });
-        var purge = ChangePurge.Create("main", long.MaxValue) with { Client = isPostponed ? null : "127.0.0.1" };
+        await using var cluster = await ScenarioCluster.StartAsync();
+        var purge = ChangePurge.Create("main", long.MaxValue) with { Client = "127.0.0.1" };
 
         var result = await cluster[1].Writes.WriteAsync(purge, TimeSpan.FromSeconds(30), null, default);
 
-        result.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Detail.Should().Contain(reason);
+        result.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Detail.Should().Contain("purge_changes is not available");
     }
 
     /// <summary>Requires that the oldest changes are gone, and that every node has exactly these inserts left.</summary>

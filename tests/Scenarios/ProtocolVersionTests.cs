@@ -37,7 +37,7 @@ public sealed class ProtocolVersionTests
             Done(await cluster.InsertAsync(leader, $"before-{leader}"));
         }
 
-        SentBatches(cluster).Should().OnlyContain(batch => batch.Protocol == ProtocolVersion.Oldest);
+        SentBatches(cluster).Should().OnlyContain(batch => batch.Protocol == ProtocolVersion.OldestPeer);
         var refused = await cluster[0].Writes.SubmitAsync(new CurrentOperation(), Caller.Node, default);
         refused.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Detail.Should().Contain("node 2 postpones");
 
@@ -54,32 +54,26 @@ public sealed class ProtocolVersionTests
         );
     }
 
-    /// <summary>The rule that shows the version is <see cref="ProtocolVersion.NoPendingRowsAfterCommit"/>.</summary>
+    /// <summary>The rule that shows the version is <see cref="ProtocolVersion.ExactTexts"/>.</summary>
     [Scenario]
     public async Task Interactive_transaction_follows_the_protocol_of_the_cluster_without_another_write()
     {
         _postponing.Add(2);
         await using var cluster = await ScenarioCluster.StartAsync(OptionsOf);
-        await WriteAsync("CREATE VIRTUAL TABLE f USING fts5(a, content='', contentless_delete=1)");
-        await WriteAsync("INSERT INTO f VALUES ('')");
-        (await CountRowsOfNewSegmentAsync()).Should().Be("02");
+        (await InsertInvalidTextAsync()).Should().Be(SqlValueKind.Text);
 
-        await WriteAsync("INSERT INTO f VALUES ('')");
         _postponing.Clear();
         await cluster.StopAsync(2);
         await cluster.StartAsync(2);
         await UntilCurrentAsync(cluster);
 
-        (await CountRowsOfNewSegmentAsync()).Should().Be("01");
+        (await InsertInvalidTextAsync()).Should().Be(SqlValueKind.Blob);
 
-        async Task WriteAsync(string sql) => Done(await cluster[0].WriteAsync("main", [ScenarioCluster.Sql(sql)], false, null, default));
-
-        async Task<string> CountRowsOfNewSegmentAsync()
+        async Task<SqlValueKind> InsertInvalidTextAsync()
         {
             using var transaction = cluster[0].Transactions.Open(new() { Mode = TransactionMode.Immediate, Client = "127.0.0.1" }, out _)!;
-            await transaction.RunAsync(ScenarioCluster.Sql("INSERT INTO f VALUES ('milk')"), TimeSpan.FromMinutes(1), default);
-            var read = ScenarioCluster.Sql("SELECT hex(substr(block, -1)) FROM f_data WHERE id = 10");
-            return (await transaction.RunAsync(read, TimeSpan.FromMinutes(1), default)).Result!.Rows!.Rows[0][0].Text;
+            var insert = ScenarioCluster.Sql("INSERT INTO w(token) VALUES (CAST(x'ff' AS TEXT)) RETURNING token");
+            return (await transaction.RunAsync(insert, TimeSpan.FromMinutes(1), default)).Result!.Rows!.Rows[0][0].Kind;
         }
     }
 
@@ -149,7 +143,7 @@ public sealed class ProtocolVersionTests
             ]);
 
         await cluster.UntilAsync(() => cluster[0].Databases.Names.Contains("new"), "the entries are applied");
-        cluster[0].Topology.Protocol.Should().Be(ProtocolVersion.Oldest);
+        cluster[0].Topology.Protocol.Should().Be(ProtocolVersion.OldestPeer);
     }
 
     [Scenario]
@@ -179,7 +173,7 @@ public sealed class ProtocolVersionTests
             .Assembly.GetTypes()
             .Where(t => t.IsSubclassOf(typeof(Operation)) && t.GetProperty(nameof(Operation.Protocol))!.DeclaringType == typeof(Operation))
             .Should()
-            .HaveCount(13, "the oldest version has these, and older nodes would stop at any other");
+            .HaveCount(19, "the oldest peer has these, and older nodes would stop at any other");
 
     private static WriteBatch UnmarkedBatch(WriteCommand write) =>
         new(TimeMs: 1, Seed: 0, [new(write, default)]) { Protocol = ProtocolVersion.Unmarked };
@@ -215,7 +209,7 @@ public sealed class ProtocolVersionTests
         cluster.Messages.Should().ContainMatch($"The cluster stays on protocol version *{reason}*");
         foreach (var node in cluster.Running)
         {
-            node.Topology.Protocol.Should().Be(ProtocolVersion.Oldest);
+            node.Topology.Protocol.Should().Be(ProtocolVersion.OldestPeer);
             node.Topology.UpgradeObstacle.Should().StartWith(reason);
             LogFormatOf(cluster, node).Should().Be(LogHeader.CompatibleFormat);
         }

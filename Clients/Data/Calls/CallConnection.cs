@@ -50,9 +50,6 @@ internal sealed class CallConnection : IFrameReceiver
     /// <summary>Whether its node is a read replica, which never gets a lease.</summary>
     public bool IsReadReplica { get; init; }
 
-    /// <summary>Whether its node knows <see cref="CallOptions.Resumable"/>. One of version 0.6 would reject such a call.</summary>
-    public bool Resumes { get; init; }
-
     /// <summary>The id of its node's cluster; null if the handshake did not contain it.</summary>
     public required string? ClusterId { get; init; }
 
@@ -82,7 +79,6 @@ internal sealed class CallConnection : IFrameReceiver
             Node = node,
             SqliteVersion = sqlite,
             IsReadReplica = Header(Frame.ReadReplicaHeader) is not null,
-            Resumes = Header(Frame.ResumesHeader) is not null,
             ClusterId = NodeHttp.ClusterIdOf(response),
         };
         connection.Start(() => connection.ReadAsync(ended));
@@ -96,7 +92,7 @@ internal sealed class CallConnection : IFrameReceiver
     {
         cancellation.ThrowIfCancellationRequested();
         var message = new WireWriter();
-        CallCodec.Write(message, Resumes ? call : call with { Options = call.Options & ~CallOptions.Resumable });
+        CallCodec.Write(message, call);
         if (Add() is not { } pending)
         {
             return null;

@@ -132,7 +132,7 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
         new(
             server,
             DistDbException.Unreachable,
-            $"{server.GetLeftPart(UriPartial.Authority)} did not respond like a DistDb node of version 0.5 or later (HTTP {status}). "
+            $"{server.GetLeftPart(UriPartial.Authority)} did not respond like a DistDb node (HTTP {status}). "
                 + "Check the address, and any proxy in between.",
             inner
         )

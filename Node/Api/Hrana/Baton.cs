@@ -19,7 +19,7 @@ namespace DistDb.Node.Api.Hrana;
 /// 21  changes: 8 bytes
 /// 29  creation of the database, or -1: 8 bytes
 /// 37  kept: 24 bytes
-/// 61  total changes: 8 bytes; missing in the batons of version 0.6
+/// 61  total changes: 8 bytes
 /// </code>
 /// </summary>
 /// <param name="Index">The stream has seen no later entry of the log, and must not see an earlier state.</param>
@@ -50,9 +50,7 @@ internal sealed record Baton(SessionState Transaction, SessionSettings Settings,
     /// <exception cref="HranaException">The baton is not valid for this request.</exception>
     public static Baton Read(string text, StreamTokenSigner signer, DatabaseName database, string? shownToken)
     {
-        var scope = ScopeOf(database, shownToken);
-        ReadOnlySpan<byte> bytes = signer.Verify(text, Bytes, scope)
-            ?? signer.Verify(text, TotalChangesOffset, scope)
+        ReadOnlySpan<byte> bytes = signer.Verify(text, Bytes, ScopeOf(database, shownToken))
             ?? throw new HranaException(
                 "The baton belongs to another token or another database, or was not signed with this cluster's secret. "
                     + "Nothing was done; open a new connection."
@@ -69,7 +67,7 @@ internal sealed record Baton(SessionState Transaction, SessionSettings Settings,
         )
         {
             AsOf = BinaryPrimitives.ReadInt64LittleEndian(bytes[29..]) is >= 0 and var asOf ? asOf : null,
-            TotalChanges = bytes.Length == Bytes ? BinaryPrimitives.ReadInt64LittleEndian(bytes[TotalChangesOffset..]) : 0,
+            TotalChanges = BinaryPrimitives.ReadInt64LittleEndian(bytes[TotalChangesOffset..]),
             StoresBoundary = (bytes[4] & 4) != 0,
         };
     }

@@ -43,11 +43,7 @@ internal sealed class WriteExecutor(
 
         if (ChangePurge.FindTimeMs(command) is { } upToMs)
         {
-            return entry.Protocol >= ProtocolVersion.ChangePurges
-                ? PurgeChanges(entry, upToMs, ordinal)
-                : new WriteOutcome.Failed(
-                    new(FailureCode.Conflict, "The cluster still uses the protocol of version 0.5. Nothing was purged; finish the upgrade.")
-                );
+            return PurgeChanges(entry, upToMs, ordinal);
         }
 
         if (StatisticsUpdate.FindRowsMin(command) is { } rowsMin)

@@ -88,7 +88,6 @@ internal sealed partial class TableStatistics(
     {
         var mayWrite =
             raft.Leadership.Leader is not null
-            && applied.Rules.Protocol >= ProtocolVersion.StatisticsUpdates
             && !applied.Rules.Moves.ContainsKey(database)
             && !DatabaseName.IsStaging(database)
             && databases.RefusalToWrite(database) is null;

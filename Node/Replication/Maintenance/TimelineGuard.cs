@@ -82,9 +82,7 @@ internal sealed partial class TimelineGuard(
     }
 
     /// <summary>Whether the cluster has yet to leave the timeline that it had at an entry, as far as this node knows.</summary>
-    public bool LacksBranchAt(long index) =>
-        applied.Timeline is not { } timeline
-        || (applied.Rules.Protocol >= ProtocolVersion.Timelines && !(timeline.Branch is { SharesLog: true } b && b.LastIndex >= index));
+    public bool LacksBranchAt(long index) => !(applied.Timeline?.Branch is { SharesLog: true } branch && branch.LastIndex >= index);
 
     /// <summary>
     /// Tries to begin a new timeline for a cluster that runs on copied directories. The other nodes try too, and only one succeeds, so the

@@ -83,7 +83,7 @@ internal sealed class MemberDirectory(NodeId self, ClusterSettings settings, IPe
     public int FindFirstProtocol() =>
         PostponesUpgrade
         || _peers.Any(peer => transport.IdentityOf(peer) is { Protocol: < ProtocolVersion.Current } or { PostponesUpgrade: true })
-            ? ProtocolVersion.Oldest
+            ? ProtocolVersion.OldestPeer
             : ProtocolVersion.Current;
 
     /// <summary>Whether all peers are connected, and have the SQLite library with a fingerprint.</summary>

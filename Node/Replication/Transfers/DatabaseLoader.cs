@@ -46,8 +46,6 @@ internal sealed class DatabaseLoader(
     private long _stagingSweptAtMs;
     private Task _stagingSweep = Task.CompletedTask;
 
-    private bool HasTimelines => applied.Rules.Protocol >= ProtocolVersion.Timelines;
-
     /// <inheritdoc cref="SqliteUpgrade.RefusalToRestore"/>
     public Failure? RefusalToRestore() => sqlite.RefusalToRestore();
 
@@ -82,7 +80,10 @@ internal sealed class DatabaseLoader(
         var command = new WriteCommand { Caller = caller, AsOf = asOf };
         return await LoadAsync(
             path,
-            WithOrigin(LoadOf(name, replaces, foreignKeys), origin),
+            LoadOf(name, replaces, foreignKeys) with
+            {
+                Origin = origin,
+            },
             command,
             cancellationToken,
             cancellationToken
@@ -101,8 +102,9 @@ internal sealed class DatabaseLoader(
             ? new WriteResult.NotDone(refusal)
             : await LoadAsync(
                 path,
-                WithOrigin(LoadOf(backup.Database, replaces: false, backup.ForeignKeys), backup.Origin) with
+                LoadOf(backup.Database, replaces: false, backup.ForeignKeys) with
                 {
+                    Origin = backup.Origin,
                     Arrival = arrival,
                 },
                 new() { Caller = caller },
@@ -141,7 +143,7 @@ internal sealed class DatabaseLoader(
         foreach (var backup in backups)
         {
             var path = DatabaseFile.PathIn(folder, backup.Database);
-            var load = WithOrigin(LoadOf(backup.Database, replaces: true, backup.ForeignKeys), backup.Origin);
+            var load = LoadOf(backup.Database, replaces: true, backup.ForeignKeys) with { Origin = backup.Origin };
             var result = await LoadAsync(path, load, step, cancellationToken, cancellationToken);
             if (result is WriteResult.NotDone { Failure: var failure })
             {
@@ -149,11 +151,7 @@ internal sealed class DatabaseLoader(
             }
         }
 
-        // Until its upgrade is complete, a cluster cannot record its ancestors. But it must not start with an empty main that looks good.
-        if (
-            (HasTimelines || timeline.LacksMain)
-            && await PersistAsync(step with { Operation = timeline }, cancellationToken) is { } unrecorded
-        )
+        if (await PersistAsync(step with { Operation = timeline }, cancellationToken) is { } unrecorded)
         {
             return unrecorded;
         }
@@ -281,9 +279,6 @@ internal sealed class DatabaseLoader(
             _stagingSweep = Task.WhenAll(drops).LogFailureAsync(logger, "Dropping abandoned staging databases");
         }
     }
-
-    private LoadDatabaseOperation WithOrigin(LoadDatabaseOperation load, DatabaseOrigin? origin) =>
-        HasTimelines ? load with { Origin = origin } : load;
 
     /// <summary>Whether this node has no file of a database from which a restore could take the idempotency keys.</summary>
     private bool IsUnusable(string name) =>

@@ -34,7 +34,7 @@ internal sealed record WriteRules(ClusterPhase Phase, NodeId Master, SchemaPolic
     /// The <see cref="ProtocolVersion"/> that the cluster uses. It applies to new entries, operations and behavior between nodes. An entry
     /// that is already in the log uses <see cref="WriteBatch.Protocol"/> instead.
     /// </summary>
-    public int Protocol { get; init; } = ProtocolVersion.Oldest;
+    public int Protocol { get; init; } = ProtocolVersion.OldestPeer;
 
     /// <summary>Whether a client may change the schema.</summary>
     /// <param name="node">The node to which the client is connected.</param>
@@ -177,8 +177,8 @@ internal sealed class AppliedState(DatabaseSet databases)
             Alarms = cluster.Alarms.Committed,
             Lineage = cluster.Lineage.Committed with { Timeline = cluster.Timeline },
 
-            // The file of a new cluster has no version until it gets its id.
-            Protocol = Math.Max(cluster.Protocol, ProtocolVersion.Oldest),
+            // The file of a new cluster has no version until it gets its id, and no node that may connect needs an older one.
+            Protocol = Math.Max(cluster.Protocol, ProtocolVersion.OldestPeer),
         };
         lock (_lock)
         {

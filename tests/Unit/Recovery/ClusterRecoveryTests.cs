@@ -72,9 +72,9 @@ public sealed class ClusterRecoveryTests : IDisposable
         using var log = OpenLog();
         (log.ClusterId, log.LogId, log.IsVotingSuspended).Should().Be((summary.NewClusterId, logId, false));
         log.HardState.Should().Be(new HardState(new(9), new NodeId(1)));
-        log.LastIndex.Should().Be(new LogIndex(8));
+        log.LastIndex.Should().Be(new LogIndex(9));
         log.TermAt(new(5)).Should().Be(new Term(3), "what was there stays");
-        var added = log.Read(new(6), new(8), int.MaxValue);
+        var added = log.Read(new(6), new(9), int.MaxValue);
         added.Select(e => e.Term.Value).Should().AllBeEquivalentTo(9L);
         var membership = MembershipCodec.Decode(added[0].Data.Span);
         added[0].Kind.Should().Be(EntryKind.Configuration);
@@ -90,10 +90,12 @@ public sealed class ClusterRecoveryTests : IDisposable
                     [new(4)] = 14,
                 }
             );
-        LogCommandCodec.Decode(added[1].Data.Span).Should().Be(new BootstrapCommand(summary.NewClusterId!.Value, Sqlite: null));
-        var batch = LogCommandCodec.Decode(added[2].Data.Span).Should().BeOfType<WriteBatch>().Subject;
+        var branch = LogCommandCodec.Decode(added[1].Data.Span).Should().BeOfType<WriteBatch>().Subject.Writes.Single().Command.Operation;
+        branch.Should().BeOfType<SetTimelineOperation>().Which.Replaces.Should().Be(_oldCluster);
+        LogCommandCodec.Decode(added[2].Data.Span).Should().Be(new BootstrapCommand(summary.NewClusterId!.Value, Sqlite: null));
+        var batch = LogCommandCodec.Decode(added[3].Data.Span).Should().BeOfType<WriteBatch>().Subject;
         batch.TimeMs.Should().BeGreaterThanOrEqualTo(FarFutureMs, "time never goes back");
-        (batch.Scope, batch.Previous).Should().Be((EntryScope.Cluster, 7));
+        (batch.Scope, batch.Previous).Should().Be((EntryScope.Cluster, 8));
         batch.Writes.Should().ContainSingle().Which.Command.Operation.Should().Be(new PromoteOperation(1));
     }
 
@@ -106,7 +108,7 @@ public sealed class ClusterRecoveryTests : IDisposable
         second.OldClusterId.Should().Be(first.NewClusterId);
         second.OldMembership!.Voters.Should().Equal(new NodeId(1));
         using var log = OpenLog();
-        log.LastIndex.Should().Be(new LogIndex(11));
+        log.LastIndex.Should().Be(new LogIndex(13));
         log.HardState.Term.Should().Be(new Term(10));
     }
 

@@ -126,18 +126,6 @@ public sealed class PeerHandshakeTests
         new PeerHandshake(_secret).CreateChallenge(hello).Should().HaveCount(32);
     }
 
-    [Fact]
-    public void Node_of_version_0_4_is_rejected_with_advice()
-    {
-        var writer = new WireWriter();
-        (_one with { Protocol = ProtocolVersion.Unmarked }).Write(writer);
-
-        // That version lacks the last three fields.
-        var reader = new WireReader(writer.Written.Span[..^3]);
-
-        PeerIdentity.Incompatibility(_zero, PeerIdentity.Read(ref reader)).Should().Match("*version 17*upgraded to DistDb 0.5.0 first");
-    }
-
     [Theory]
     [InlineData(7)]
     [InlineData(16)]
