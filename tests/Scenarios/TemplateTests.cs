@@ -34,6 +34,27 @@ public sealed class TemplateTests
         await cluster.CheckAsync();
     }
 
+    [ScenarioTheory]
+    [InlineData("fts3(body)")]
+    [InlineData("fts4(body)")]
+    [InlineData("fts5(body)")]
+    [InlineData("fts5(body, content='', contentless_delete=1)")]
+    public async Task A_copy_has_no_words_of_rows_that_were_deleted_from_a_full_text_index(string module)
+    {
+        await using var cluster = await StartAsync();
+        await DoAsync(cluster, $"CREATE VIRTUAL TABLE docs USING {module}");
+        await DoAsync(cluster, "INSERT INTO docs(rowid, body) VALUES (1, 'confidential'), (2, 'welcome')");
+        await DoAsync(cluster, "DELETE FROM docs WHERE rowid = 1");
+
+        (await CopyAsync(cluster, 0, "copy")).Should().BeOfType<WriteResult.Done>();
+
+        await cluster.SettleAsync();
+        var path = cluster.CopyDatabase(cluster[0], "copy");
+        File.ReadAllBytes(path).AsSpan().IndexOf("confidential"u8).Should().Be(-1);
+        using var copy = Connection.OpenReader(path);
+        copy.ReadTexts("SELECT rowid FROM docs WHERE docs MATCH 'welcome'").Should().Equal("2");
+    }
+
     [Scenario]
     [Trait("Suite", "extended")]
     public async Task Of_concurrent_copies_with_one_name_one_is_made_and_its_id_can_be_repeated()

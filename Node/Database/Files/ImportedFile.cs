@@ -97,6 +97,36 @@ internal sealed class ImportedFile
         }
     }
 
+    /// <summary>
+    /// Prepares the backup of a template. A full-text index keeps the words of deleted rows until its segments are merged, and the clients
+    /// of each copy could read those words in its shadow tables.
+    /// </summary>
+    /// <inheritdoc cref="Prepare" path="/returns|/exception"/>
+    public static Failure? PrepareTemplate(string path, bool foreignKeys, SqliteExtensions extensions, CancellationToken cancellationToken)
+    {
+        const string FindVirtualTables = "SELECT name, sql FROM sqlite_master WHERE type = 'table' AND rootpage = 0";
+        try
+        {
+            using var connection = PlainSqlite.Open(path, extensions: extensions);
+            var tables = PlainSqlite.Read(connection, FindVirtualTables, row => (Name: row.GetString(0), Sql: row.GetString(1))).ToList();
+            PlainSqlite.Run(connection, "PRAGMA synchronous = OFF; PRAGMA secure_delete = ON");
+            foreach (var name in tables.Where(t => VirtualTableDefinition.Parse(t.Sql).IsFullText).Select(t => SqlName.Quote(t.Name)))
+            {
+                cancellationToken.ThrowIfCancellationRequested();
+                PlainSqlite.Run(connection, $"INSERT INTO {name}({name}) VALUES ('optimize')");
+            }
+        }
+        catch (SqliteException e)
+        {
+            return (e.SqliteErrorCode & 0xff) is SqliteErrors.Full
+                ? throw new IOException(e.Message, e)
+                : Refuse(FailureCode.BadRequest, $"A full-text index of the template cannot be merged: {e.Message.TrimEnd('.')}.");
+        }
+
+        // The warnings are about the template's own content, which the copy keeps.
+        return Prepare(path, foreignKeys, extensions, warnings: [], cancellationToken);
+    }
+
     /// <summary>The file in which the idempotency keys wait during the checks, which allow no internal table.</summary>
     private static string KeysOf(string path) => path + ".ids";
 

@@ -119,10 +119,9 @@ internal sealed class TemplateCopies(
                 );
             }
 
-            // Ignore the import's warnings. They are about the template's own content, which the copy keeps.
             var path = DatabaseFile.PathIn(own, template);
             return
-                await runtime.Run(() => ImportedFile.Prepare(path, foreignKeys, databases.Extensions, [], inTime.Token), inTime.Token)
+                await runtime.Run(() => ImportedFile.PrepareTemplate(path, foreignKeys, databases.Extensions, inTime.Token), inTime.Token)
                     is { } refusal
                 ? new WriteResult.NotDone(refusal)
                 : await loader.LoadAsync(path, load with { ForeignKeys = foreignKeys }, command, inTime.Token, cancellationToken);
