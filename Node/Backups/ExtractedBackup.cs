@@ -79,40 +79,31 @@ internal sealed class ExtractedBackup
         }
     }
 
-    /// <summary>For a restore without the archive: the databases that are older than the backup, and those that have no file.</summary>
-    /// <exception cref="InvalidDataException">The only database has none.</exception>
+    /// <summary>For a restore without the archive. The databases that are older than the backup, or have no file, fail.</summary>
+    /// <exception cref="InvalidDataException">The only database fails.</exception>
     public PointInTimeReport ReportUnchanged()
     {
         const string Advice = "Roll it forward with the archive to get the later writes.";
-        List<string> warnings = [.. _warnings];
         var failures = _damaged.Where(one => one.Key != TokenFile.Name).ToDictionary();
         foreach (var database in _behind)
         {
-            if (failures.TryGetValue(database.Name, out var damage))
-            {
-                // Older data must not silently take the place of what the backup should have.
-                DatabaseFile.Delete(DatabaseFile.PathIn(_folder, database.Name));
-                failures[database.Name] =
-                    $"{damage} The older backup {database.Gap!.EarlierBackup} has an intact copy. Restore that backup, or add the "
-                    + "archive to get the later writes too.";
-            }
-            else if (database.Object is null)
-            {
-                failures[database.Name] =
-                    $"The backup of \"{database.Name}\" has failed. {Advice} Or try {database.Gap!.EarlierBackup ?? "an earlier one"}.";
-            }
-            else
-            {
-                warnings.Add(
-                    $"\"{database.Name}\" is available only as of {PointInTime.Describe(database.Gap!.Index, database.Gap.TimeMs)}, "
-                        + $"because its later backups have failed. {Advice}"
-                );
-            }
+            // Older data must not silently take the place of what the backup should have.
+            DatabaseFile.Delete(DatabaseFile.PathIn(_folder, database.Name));
+            var gap = database.Gap!;
+            failures[database.Name] =
+                failures.TryGetValue(database.Name, out var damage)
+                    ? $"{damage} The older backup {gap.EarlierBackup} has an intact copy. Restore that backup, or add the archive to get "
+                        + "the later writes too."
+                : database.Object is null
+                    ? $"The backup of \"{database.Name}\" has failed. {Advice} Or try {gap.EarlierBackup ?? "an earlier one"}."
+                : $"\"{database.Name}\" is available only as of {PointInTime.Describe(gap.Index, gap.TimeMs)}, because its later backups "
+                    + $"have failed. {Advice} Or accept the older data: \"distdb restore {database.Name} --from\" with the file "
+                    + $"{database.Object.Name} of the backups.";
         }
 
         return _only is not null && failures.TryGetValue(_only, out var reason)
             ? throw new InvalidDataException(reason)
-            : new([], warnings) { Point = Point, Failures = Sort(failures) };
+            : new([], [.. _warnings]) { Point = Point, Failures = Sort(failures) };
     }
 
     /// <inheritdoc cref="PointInTime.RollForward"/>

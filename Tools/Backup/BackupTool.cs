@@ -93,7 +93,7 @@ internal static class BackupTool
                 if (parsed.GetValue(to) is "-")
                 {
                     using var cluster = await ClusterConnection.OpenAsync(settings, cancellation, TransferTimeout);
-                    await WarnIfPlainAsync(cluster, keys, parsed.InvocationConfiguration.Error, cancellation);
+                    await RequireKeyAsync(cluster, keys, parsed.GetValue(key.AllowUnencrypted), cancellation);
                     await using var output = Console.OpenStandardOutput();
 
                     // Output already written to stdout cannot be taken back, so do not fail over to another node.
@@ -123,6 +123,7 @@ internal static class BackupTool
                     parsed.GetValue(consistency)!,
                     download,
                     parsed.InvocationConfiguration.Error,
+                    parsed.GetValue(key.AllowUnencrypted),
                     cancellation
                 );
                 await parsed.InvocationConfiguration.Output.WriteLineAsync(
@@ -146,11 +147,12 @@ internal static class BackupTool
         string consistency,
         Download download,
         TextWriter error,
+        bool allowsUnencrypted,
         CancellationToken cancellation
     )
     {
         using var cluster = await ClusterConnection.OpenAsync(settings, cancellation, TransferTimeout);
-        await WarnIfPlainAsync(cluster, download.Keys, error, cancellation);
+        await RequireKeyAsync(cluster, download.Keys, allowsUnencrypted, cancellation);
         try
         {
             return await TransferProgress.ShowAsync(error, $"Backing up {database ?? "all databases"}", progress => cluster.SendAsync(
@@ -193,22 +195,24 @@ internal static class BackupTool
         );
 
     /// <summary>An operator who has given the nodes a key may assume that it encrypts every backup, but downloads are plain.</summary>
-    private static async Task WarnIfPlainAsync(
+    private static async Task RequireKeyAsync(
         ClusterConnection cluster,
         BackupKeys? keys,
-        TextWriter error,
+        bool allowsUnencrypted,
         CancellationToken cancellation
     )
     {
         if (
             keys is null
+            && !allowsUnencrypted
             && await cluster.SendAsync(node => cluster.Client.GetStatusAsync(node, cancellation), cancellation)
                 is { Machine.HasBackupKey: true }
         )
         {
-            await error.WriteLineAsync(
-                "Warning: this backup is not encrypted, although the cluster encrypts its scheduled backups. To encrypt it, run distdb "
-                    + "backup with --backup-key-file."
+            throw new ToolException(
+                "The cluster encrypts its scheduled backups, but this backup would not be encrypted. Nothing was written; run "
+                    + "'distdb backup' with --backup-key-file, or with --allow-unencrypted.",
+                ExitCode.Failure
             );
         }
     }

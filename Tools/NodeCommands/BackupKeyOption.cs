@@ -10,9 +10,9 @@ internal sealed class BackupKeyOption(string description)
 {
     public Option<string> Option { get; } = SettingOption.Create("--backup-key-file", "", description);
 
-    /// <summary>Another option, for commands that restore.</summary>
+    /// <summary>Another option, for commands that restore or download backups.</summary>
     public Option<bool> AllowUnencrypted { get; } =
-        SettingOption.Create("--allow-unencrypted", false, "With --backup-key-file: also accept files that are not encrypted.");
+        SettingOption.Create("--allow-unencrypted", false, "Accept files that are not encrypted, although there is a backup key.");
 
     /// <summary>Reads the keys; null if the option is not set.</summary>
     /// <exception cref="SettingsException">The file cannot be read or is invalid.</exception>

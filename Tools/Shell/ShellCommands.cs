@@ -372,7 +372,15 @@ internal sealed class ShellCommands
         }
 
         var download = new Download(arguments[0], mayOverwrite: false, isArchive: false);
-        var done = await BackupTool.TakeAsync(_session.Settings, _session.Database, "strong", download, _session.Errors, cancellation);
+        var done = await BackupTool.TakeAsync(
+            _session.Settings,
+            _session.Database,
+            "strong",
+            download,
+            _session.Errors,
+            allowsUnencrypted: false,
+            cancellation
+        );
         _session.Note(done.Describe());
     }
 

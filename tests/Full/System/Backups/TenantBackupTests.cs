@@ -107,7 +107,11 @@ public sealed class TenantBackupTests : IAsyncLifetime
         unchanged
             .Error.Should()
             .Contain("\"shop\" is available only as of")
-            .And.Contain("Restored 2 of 4 databases. These databases are unchanged: other, young.");
+            .And.Contain("Restored 1 of 4 databases. These databases are unchanged: other, shop, young.")
+            .And.Contain(databases[2].Object!.Name);
+        (await RunAsync("shop", "SELECT v FROM t")).Rows.Should().Be("[[20]]");
+        var older = await ToolAsync("restore", "shop", "--from", Path.Combine(PathOf("copy"), databases[2].Object!.Name), "--replace");
+        older.ExitCode.Should().Be(0, older.Error);
         (await RunAsync("shop", "SELECT v FROM t")).Rows.Should().Be("[[1]]");
         await RunAsync("main", "DROP DATABASE young");
         var rolled = await ToolAsync("restore", "--from", path, "--replace", "--archive", PathOf("log"), "--at", $"{last}");
@@ -119,7 +123,7 @@ public sealed class TenantBackupTests : IAsyncLifetime
 
     [Theory]
     [InlineData("log", "[[2]]")]
-    [InlineData("empty", "[[1]]")]
+    [InlineData("empty", "no_such_database")]
     [Trait("Suite", "large")]
     public async Task A_new_cluster_rolls_a_failed_database_forward_to_the_entry_of_its_list(string archive, string rows)
     {
@@ -134,7 +138,8 @@ public sealed class TenantBackupTests : IAsyncLifetime
         await using var restored = await ProcessCluster.StartAsync(0, options);
 
         restored.Master.Authenticate(GuardedCluster.Admin);
-        (await restored.Master.PostAsync("""{"command":"query","database":"shop","query":"SELECT v FROM t"}""")).Rows.Should().Be(rows);
+        var answer = await restored.Master.PostAsync("""{"command":"query","database":"shop","query":"SELECT v FROM t"}""");
+        (answer.IsOk ? answer.Rows : answer.Code).Should().Be(rows);
     }
 
     [Fact]

@@ -84,6 +84,11 @@ public sealed class EncryptedBackupTests : IAsyncLifetime
         await cluster.WaitUntilReadyAsync();
         await cluster.WaitUntilArchivedAsync((await cluster.Master.ExecAsync("INSERT INTO t VALUES (3)")).Index);
 
+        string[] download = ["backup", "main", "--to", PathOf("download.db")];
+        (await FailAsync(cluster, download)).Should().Contain("--backup-key-file").And.Contain("--allow-unencrypted");
+        File.Exists(download[^1]).Should().BeFalse();
+        await SucceedAsync(cluster, [.. download, "--allow-unencrypted"]);
+
         string[] restore = ["restore", "rolled", "--from", plain, "--archive", log, "--at", "last", .. KeyOption("1")];
         (await FailAsync(cluster, restore)).Should().Contain("is not encrypted").And.Contain("--allow-unencrypted");
         await SucceedAsync(cluster, [.. restore, "--allow-unencrypted"]);

@@ -54,9 +54,6 @@ public sealed partial class ProductionTests : IDisposable
 
         await Wait.ForAsync(async () => (await RunAsync(_folder.FullName, blocks[5])).Should().NotMatchRegex("PROBLEM|warning"));
         (await RunAsync(Own, "distdb backup --to safe.tar")).Should().NotContain("not encrypted");
-        (await RunAsync(Own, "DISTDB_BACKUP_KEY_FILE= distdb backup --to plain.tar --backup-key-file ''"))
-            .Should()
-            .Contain("Warning: this backup is not encrypted");
 
         await RunAsync(Own, blocks[6]);
         await RunApplicationAsync();
