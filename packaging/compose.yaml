@@ -16,6 +16,8 @@ x-node: &node
 x-environment: &environment
   DISTDB_PEERS: 0=http://127.0.0.1:8080,1=http://127.0.0.1:8081,2=http://127.0.0.1:8082
   DISTDB_SCHEMA_CHANGES: forward
+  # The traffic stays on this machine, because the ports are published only on loopback. Set up TLS before you change that.
+  DISTDB_ALLOW_HTTP: "true"
   DISTDB_CLUSTER_SECRET: ${DISTDB_CLUSTER_SECRET:?must be set to a random secret, the same for all nodes}
   DISTDB_TOKEN: ${DISTDB_TOKEN:?must be set to a random token for the first admin}
 

@@ -45,6 +45,11 @@ public sealed class DistDbOptions
     public string? CaFile { get; set; }
 
     /// <summary>
+    /// Whether other machines may reach this node without TLS, so that tokens and data cross the network unencrypted. Default: false.
+    /// </summary>
+    public bool AllowHttp { get; set; }
+
+    /// <summary>
     /// The IP address to listen on. Default: this machine only if the node's address in <see cref="Nodes"/> is a loopback address,
     /// otherwise all addresses.
     /// </summary>

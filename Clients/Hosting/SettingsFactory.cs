@@ -101,6 +101,14 @@ internal static class SettingsFactory
             );
         }
 
+        if (!location.IsLoopback && self.Scheme == Uri.UriSchemeHttp && !options.AllowHttp)
+        {
+            throw new ArgumentException(
+                "Other machines can access this node, and http would send tokens and data unencrypted. Use https addresses with "
+                    + "CertificateFile and KeyFile; or, if you trust the network, set AllowHttp."
+            );
+        }
+
         Uri[] join = [.. options.Join.Select(address => ParseAddress(address, nameof(options.Join)))];
         location.CheckJoin(options.ReadReplica, join, nameof(options.Join));
         var backups = new BackupSettings(

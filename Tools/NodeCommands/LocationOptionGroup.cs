@@ -15,7 +15,8 @@ internal sealed class LocationOptionGroup
     private readonly Option<string> _host = SettingOption.Create(
         "--host",
         "localhost",
-        "Address to listen on. On any address other than loopback (localhost, 127.0.0.1, ::1), clients need a token."
+        "Address to listen on. On any address other than loopback (localhost, 127.0.0.1, ::1), clients need a token, and the node "
+            + "needs --cert or --allow-http."
     );
 
     private readonly Option<int> _basePort = SettingOption.Create(

@@ -42,6 +42,7 @@ internal sealed class NodeOptions
         var tlsFiles = _tls.ReadFiles(parsed);
         var location = _location.Read(parsed, id, nodeCount, TlsOptionGroup.SchemeOf(tlsFiles));
         var tls = TlsOptionGroup.Load(tlsFiles, location);
+        _tls.RequireEncryption(parsed, tlsFiles, location);
         var (http, replication, database) = _tuning.Read(parsed);
         var backups = _backups.Read(parsed);
         var restore = backups.CheckRestore();

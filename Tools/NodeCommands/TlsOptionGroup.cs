@@ -22,7 +22,25 @@ internal sealed class TlsOptionGroup
         "PEM file with the CAs to trust for the other nodes' certificates. Default: the operating system's CAs."
     );
 
-    public IEnumerable<Option> All => [_certificate, _key, _ca];
+    private readonly Option<bool> _allowHttp = SettingOption.Create(
+        "--allow-http",
+        false,
+        "Listen on an address other than loopback without TLS, so that tokens and data cross the network unencrypted."
+    );
+
+    public IEnumerable<Option> All => [_certificate, _key, _ca, _allowHttp];
+
+    /// <exception cref="SettingsException">Other machines can reach a node without a certificate, and no option allows that.</exception>
+    public void RequireEncryption(ParseResult parsed, TlsFiles files, NodeLocation location)
+    {
+        if (!location.IsLoopback && files.Certificate is null && !parsed.GetValue(_allowHttp))
+        {
+            throw new SettingsException(
+                $"Listening on \"{location.Host}\" without TLS would send tokens and data over the network unencrypted. Add --cert and "
+                    + "--key; or, if you trust the network, add --allow-http (DISTDB_ALLOW_HTTP=true)."
+            );
+        }
+    }
 
     /// <summary>Reads the paths of the files, but not the files.</summary>
     /// <exception cref="SettingsException">Only one of certificate and key is set.</exception>

@@ -20,6 +20,8 @@ secretName: ""
 tls:
   # An existing secret with the keys tls.crt, tls.key and ca.crt. With it, nodes accept only https. Set it when you install.
   secretName: ""
+  # Run without TLS, so that tokens and data cross the network unencrypted. Either this or secretName is required.
+  allowHttp: false
 
 # Scheduled backups, in <namespace>/<release>/backups of either a bucket or a volume.
 backup:

@@ -80,7 +80,7 @@ public sealed class NodeOptionsTests : IDisposable
     private static readonly string[] _testedWithProcesses =
     [
         .. "--data --port --peers --advertise --dns-server --join --rebuild --read-replica --stateful-set".Split(' '),
-        .. "--cert --key --ca --extensions".Split(' '),
+        .. "--cert --key --ca --allow-http --extensions".Split(' '),
     ];
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-options-");
@@ -142,6 +142,16 @@ public sealed class NodeOptionsTests : IDisposable
     [InlineData("--request-memory 20000000", "--request-memory is 20000000; it must be at least twice --max-body*")]
     public void An_invalid_value_is_rejected_with_the_valid_ones(string commandLine, string message) =>
         this.Invoking(_ => Read(commandLine.Split(' '))).Should().Throw<SettingsException>().WithMessage(message);
+
+    [Fact]
+    public void A_network_address_needs_TLS_or_an_explicit_option()
+    {
+        var (secret, token) = (Path.Combine(_folder.FullName, "secret"), Path.Combine(_folder.FullName, "token"));
+        string[] arguments = ["--host", "192.0.2.1", "--cluster-secret-file", secret, "--token-file", token];
+
+        this.Invoking(_ => Read(arguments)).Should().Throw<SettingsException>().WithMessage("*--cert*--allow-http*");
+        Read([.. arguments, "--allow-http"]).HasTls.Should().BeFalse();
+    }
 
     [Fact]
     public void The_limit_of_an_address_follows_that_of_all_connections() =>

@@ -26,6 +26,9 @@ labels:
 {{- if not (regexMatch "^[a-z][-a-z0-9]{0,46}$" .Release.Name) -}}
 {{- fail "Services and pods are named after the release. Use up to 47 letters, digits and hyphens, beginning with a letter." -}}
 {{- end -}}
+{{- if not (or .Values.tls.secretName .Values.tls.allowHttp) -}}
+{{- fail "Without TLS, tokens and data cross the network unencrypted. Set tls.secretName; or, if you trust it, tls.allowHttp=true." -}}
+{{- end -}}
 {{- if and $backup.claimName $backup.s3.url -}}
 {{- fail "Set either backup.claimName or backup.s3.url." -}}
 {{- end -}}

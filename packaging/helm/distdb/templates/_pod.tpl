@@ -16,6 +16,7 @@ DISTDB_KEY: /etc/distdb/tls/tls.key
 DISTDB_CA: /etc/distdb/tls/ca.crt
 {{- else }}
 DISTDB_ADVERTISE: $(POD_IP):8080
+DISTDB_ALLOW_HTTP: "true"
 {{- end }}
 {{- with include "distdb.backupLocation" . }}
 DISTDB_BACKUP_TO: {{ print . "/backups" | quote }}

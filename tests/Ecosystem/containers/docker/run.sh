@@ -46,14 +46,14 @@ test_single_node() {
 
   step "a token from the environment, and another port"
   DISTDB_TOKEN=$(openssl rand -hex 32)
-  docker run -d --name distdb -p 9000:8080 -e DISTDB_TOKEN distdb >/dev/null
+  docker run -d --name distdb -p 9000:8080 -e DISTDB_ALLOW_HTTP=true -e DISTDB_TOKEN distdb >/dev/null
   wait_until has_health distdb healthy
   ! printed_tokens || fail "a token was printed."
   distdb import copy "$work/main.db" --url http://localhost:9000 >/dev/null
   prints 7 value "SELECT a FROM t" --database copy --url http://localhost:9000
   docker exec distdb distdb status >/dev/null
   docker rm -f distdb >/dev/null
-  docker run -d --name distdb -p 9000:8080 -e DISTDB_TOKEN -e DISTDB_ADVERTISE=localhost:9000 distdb >/dev/null
+  docker run -d --name distdb -p 9000:8080 -e DISTDB_ALLOW_HTTP=true -e DISTDB_TOKEN -e DISTDB_ADVERTISE=localhost:9000 distdb >/dev/null
   wait_until has_health distdb healthy
   distdb send-dummy --count 10 --url http://localhost:9000 >/dev/null
   docker rm -f distdb >/dev/null

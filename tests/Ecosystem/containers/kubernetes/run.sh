@@ -115,15 +115,15 @@ run_example() { # pattern
 
 check_values() {
   local values
-  helm lint --strict --quiet "$chart"
-  for values in nodes=2 node=3 backup.archive=true backup.s3.url=bucket backup.claimName=a,backup.s3.url=s3://b; do
-    ! helm template distdb "$chart" --set "$values" >/dev/null 2>&1 || fail "the chart accepts $values."
+  helm lint --strict --quiet "$chart" --set tls.allowHttp=true
+  for values in tls.allowHttp=false nodes=2 node=3 backup.archive=true backup.s3.url=bucket backup.claimName=a,backup.s3.url=s3://b; do
+    ! helm template distdb "$chart" --set tls.allowHttp=true --set "$values" >/dev/null 2>&1 || fail "the chart accepts $values."
   done
 
   # No object store runs here, so Kubernetes only validates these objects.
   helm template other "$chart" --set readReplicas=1,backup.s3.url=s3://bucket,backup.s3.secretName=s3,backup.s3.region=eu-central-1 \
     --set 'image.pullSecrets={registry},nodeSelector.disk=ssd,tolerations[0].operator=Exists,podAnnotations.a=b' \
-    --set serviceAccountAnnotations.a=b,storage.className=fast --set-string env.DISTDB_MAX_BODY=1000000 |
+    --set tls.allowHttp=true,serviceAccountAnnotations.a=b,storage.className=fast --set-string env.DISTDB_MAX_BODY=1000000 |
     kubectl apply --dry-run=server --warnings-as-errors -f - >/dev/null
 }
 

@@ -54,8 +54,8 @@ test_tenants() {
     --from-literal="DISTDB_TOKEN=$(openssl rand -hex 32)" >/dev/null
   kubectl create secret generic tenants-two --from-literal="DISTDB_CLUSTER_SECRET=$(openssl rand -hex 32)" \
     --from-literal="DISTDB_TOKEN=$(token_of tenants)" >/dev/null
-  helm install one "$chart" --set secretName=tenants >/dev/null
-  helm install two "$chart" --set secretName=tenants-two >/dev/null
+  helm install one "$chart" --set tls.allowHttp=true,secretName=tenants >/dev/null
+  helm install two "$chart" --set tls.allowHttp=true,secretName=tenants-two >/dev/null
   wait_for_releases
   target=http://$(address_of two):8080
   token_of tenants-two >"$work/target-token"

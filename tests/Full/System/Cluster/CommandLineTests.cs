@@ -44,8 +44,8 @@ public sealed class CommandLineTests : IDisposable
     [InlineData("master 2 --host 0.0.0.0", "0.0.0.0")]
     [InlineData("master 2 --host ::", "::")]
     [InlineData("master 2 --host example.org", "example.org")]
-    [InlineData("master 1 --host 192.0.2.1", "DISTDB_CLUSTER_SECRET")]
-    [InlineData("master 1 --host 192.0.2.1", "DISTDB_TOKEN")]
+    [InlineData("master 1 --host 192.0.2.1 --allow-http", "DISTDB_CLUSTER_SECRET")]
+    [InlineData("master 1 --host 192.0.2.1 --allow-http", "DISTDB_TOKEN")]
     [InlineData("master 0 --token-file missing", "missing")]
     [InlineData("master 2 --peers 1", "--peers")]
     [InlineData("master 2 --peers 100=http://127.0.0.1:1", "--peers")]
@@ -98,6 +98,7 @@ public sealed class CommandLineTests : IDisposable
             new Dictionary<string, string> { [given] = "a secret that is long enough".Replace(' ', '-') },
             "master",
             "1",
+            "--allow-http",
             "--host",
             "192.0.2.1"
         );
@@ -118,6 +119,7 @@ public sealed class CommandLineTests : IDisposable
             "0",
             "--data",
             cluster.Folder,
+            "--allow-http",
             "--host",
             "0.0.0.0",
             "--port",

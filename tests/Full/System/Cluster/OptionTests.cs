@@ -214,6 +214,7 @@ public sealed class OptionTests : IDisposable
         [
             .. _nodeOptions.SelectMany(o => (string[])[o.Option, Fill(o.Value, id)]),
             "--log-reads",
+            "--allow-http",
             "--allow-unencrypted",
             .. _authority.Options,
         ];

@@ -10,7 +10,7 @@ public sealed partial class SingleNodeTests
     [Fact]
     public async Task First_token_is_printed_once_and_required()
     {
-        await using var cluster = await ProcessCluster.StartAsync(0, "--host", "0.0.0.0", "--log-level", "critical");
+        await using var cluster = await ProcessCluster.StartAsync(0, "--host", "0.0.0.0", "--allow-http", "--log-level", "critical");
         var node = cluster.Master;
         await cluster.WaitUntilAsync("the token is printed", () => Token().IsMatch(node.Log));
         var token = Token().Match(node.Log).Value;
@@ -34,7 +34,7 @@ public sealed partial class SingleNodeTests
         const string Given = "distdb_a-token-from-the-environment";
         await using var cluster = ProcessCluster.Create(
             0,
-            _ => ["--host", "0.0.0.0"],
+            _ => ["--host", "0.0.0.0", "--allow-http"],
             _ => new Dictionary<string, string> { ["DISTDB_TOKEN"] = Given }
         );
         await cluster.RestartAsync(cluster.Master);

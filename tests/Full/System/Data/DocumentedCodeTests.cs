@@ -338,6 +338,13 @@ public sealed class DocumentedCodeTests : IClassFixture<SharedCluster>, IDisposa
                 options.NodeId = builder.Configuration.GetValue<int>("NodeId");
                 options.ClusterSecret = builder.Configuration["ClusterSecret"];
             });
+            builder.Services.AddDistDb(options =>
+            {
+                options.Nodes = [Here("http://10.0.0.1:7070"), Here("http://10.0.0.2:7070"), Here("http://10.0.0.3:7070")];
+                options.NodeId = builder.Configuration.GetValue<int>("NodeId");
+                options.ClusterSecret = builder.Configuration["ClusterSecret"];
+                options.AllowHttp = true;
+            });
             builder.Services.AddDbContext<Shop>(options => options.UseDistDb());
 
             var app = builder.Build();
