@@ -96,7 +96,7 @@ internal sealed partial class ClusterRestore(
         var extracted = await source.ExtractAsync(folder, only: null, withTokens: true, options.Keys, cancellationToken);
         if (extracted.TokensDamage is { } damage && directory.Current is not { All.Count: > 0 })
         {
-            // A cluster without tokens would let every local user and every proxy read the restored data.
+            // A cluster without tokens could let other local users or a proxy read the restored data.
             return source.DescribeFailure(
                 $"Its tokens are damaged. {damage} To restore the databases without them, give the nodes a new first token (DISTDB_TOKEN)."
             );

@@ -2,6 +2,7 @@ using System.Text.RegularExpressions;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Settings;
@@ -43,17 +44,12 @@ internal static partial class StartupBanner
         }
     }
 
-    /// <summary>Logs the risks of a node's port, for a node in an application, which has no start-up banner.</summary>
+    /// <summary>Logs if all users can use the port of a node in an application, which has no start-up banner.</summary>
     public static void WarnAboutAccess(NodeSettings settings, AccessMode mode, ILogger logger)
     {
-        if (mode is AccessMode.Open or AccessMode.Unknown)
+        if (mode is AccessMode.Open or AccessMode.Unknown && !HostSystem.Current.IdentifiesClients)
         {
             LogOpen(logger, settings.Location.Port);
-        }
-
-        if (!settings.Location.IsLoopback && !settings.HasTls)
-        {
-            LogUnencrypted(logger, settings.Location.Port);
         }
     }
 
@@ -201,8 +197,8 @@ internal static partial class StartupBanner
 
         yield return mode switch
         {
-            AccessMode.Open or AccessMode.Unknown =>
-                "open        the cluster has no tokens, so all users of this machine can read and write",
+            AccessMode.Open or AccessMode.Unknown => "open        the cluster has no tokens, so "
+                + $"{(HostSystem.Current.IdentifiesClients ? "only this user and root" : "all users of this machine")} can read and write",
             AccessMode.ByToken => $"clients     token required; the cluster has {tokens!.All.Count}",
             _ when secrets.IsTokenGenerated => "clients     token required; if the cluster has none, a new one is printed",
             _ when secrets.InitialToken is not null =>
@@ -236,13 +232,6 @@ internal static partial class StartupBanner
         Message = "Until the cluster has a token, all programs on this machine can read and write on port {Port}. Set InitialToken."
     )]
     private static partial void LogOpen(ILogger logger, int port);
-
-    [LoggerMessage(
-        EventId = 111,
-        Level = LogLevel.Warning,
-        Message = "Port {Port} has no TLS, so tokens and data can be intercepted on the network. Set CertificateFile and KeyFile."
-    )]
-    private static partial void LogUnencrypted(ILogger logger, int port);
 
     [LoggerMessage(
         EventId = 115,

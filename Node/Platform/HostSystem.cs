@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography.X509Certificates;
@@ -59,6 +60,14 @@ internal abstract class HostSystem
     /// <exception cref="IOException">It cannot be examined.</exception>
     /// <exception cref="UnauthorizedAccessException">It cannot be read.</exception>
     public abstract bool IsControlledByOthers(string path);
+
+    /// <summary>Whether <see cref="DescribeOtherUser"/> can tell the users of this machine apart.</summary>
+    public virtual bool IdentifiesClients => false;
+
+    /// <summary>
+    /// Says who has opened a TCP connection, as a sentence. Null if it was this user or root, and on systems that do not identify clients.
+    /// </summary>
+    public virtual string? DescribeOtherUser(IPEndPoint client, IPEndPoint server) => null;
 
     /// <summary>Converts a <c>time_t</c> to a <c>struct tm</c> in the time zone of the process, as a C program does.</summary>
     /// <returns>Whether it succeeded.</returns>

@@ -47,6 +47,9 @@ internal static partial class LibC
     [LibraryImport("libc", EntryPoint = "geteuid")]
     public static partial uint GetEffectiveUser();
 
+    [LibraryImport("libc", EntryPoint = "socket")]
+    public static partial int CreateSocket(int family, int type, int protocol);
+
     /// <summary>Reads a clock of <c>clock_gettime</c>.</summary>
     /// <exception cref="PlatformNotSupportedException">The system does not have it.</exception>
     public static unsafe TimeSpan ReadClock(int clock)

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography.X509Certificates;
@@ -12,6 +13,25 @@ internal sealed class Linux : Unix
 
     /// <summary>Reads <c>CLOCK_BOOTTIME</c>.</summary>
     public override TimeSpan Uptime => LibC.ReadClock(7);
+
+    public override bool IdentifiesClients => true;
+
+    public override string? DescribeOtherUser(IPEndPoint client, IPEndPoint server)
+    {
+        try
+        {
+            return SocketOwners.Find(client, server) switch
+            {
+                null => "The user of this connection is unknown to the node.",
+                var user when user == 0 || user == LibC.GetEffectiveUser() => null,
+                var user => $"This connection belongs to the user with the id {user}.",
+            };
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return $"The user of this connection cannot be determined: {e.Message.TrimEnd('.')}.";
+        }
+    }
 
     /// <summary>OpenSSL can use the key as it is.</summary>
     public override X509Certificate2 PrepareForTls(X509Certificate2 certificate) => certificate;

@@ -1,8 +1,11 @@
 using System.Security.Cryptography;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Platform;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Writes;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Http.Features;
 
 namespace DistDb.Node.Api.Pipeline;
 
@@ -25,6 +28,12 @@ internal sealed class AccessControl(
     bool isLoopback
 )
 {
+    private static readonly Failure _tokensUnknown = new(
+        FailureCode.NotReady,
+        "This node has not caught up with the cluster since it started, so it does not know whether this request needs a token. Nothing "
+            + "was done; try again in a moment, or use another node."
+    );
+
     /// <summary>Whether a client has proved that it knows the cluster secret: see <see cref="BearerToken.OfSecret"/>.</summary>
     public bool HasSecret(HttpRequest request) =>
         BearerToken.Of(request) is { } shown
@@ -32,6 +41,30 @@ internal sealed class AccessControl(
             .Any(secret =>
                 CryptographicOperations.FixedTimeEquals(BearerToken.HashOf(shown), BearerToken.HashOf(BearerToken.OfSecret(secret)))
             );
+
+    /// <summary>
+    /// Why a client needs a token although the cluster has none, or null. Without tokens, the port gives access only to those who can also
+    /// open the node's files. The user is looked up once for each connection.
+    /// </summary>
+    public static Failure? RefuseOtherUser(HttpContext context)
+    {
+        var (connection, items) = (context.Connection, context.Features.GetRequiredFeature<IConnectionItemsFeature>().Items);
+        if (!items.TryGetValue(typeof(AccessControl), out var other))
+        {
+            items[typeof(AccessControl)] = other = HostSystem.Current.DescribeOtherUser(
+                new(connection.RemoteIpAddress!, connection.RemotePort),
+                new(connection.LocalIpAddress!, connection.LocalPort)
+            );
+        }
+
+        return other is null
+            ? null
+            : new(
+                FailureCode.Forbidden,
+                $"This cluster has no tokens, so the node accepts only its own user and root. {other} Nothing was done; run "
+                    + "\"distdb token init\" as the node's user or with --cluster-secret-file, and then send a token."
+            );
+    }
 
     /// <summary>Whether clients need tokens, as far as this node knows.</summary>
     public AccessMode Mode => ModeOf(directory.Current);
@@ -70,14 +103,7 @@ internal sealed class AccessControl(
             case AccessMode.Unknown when needed == TokenRole.Read:
                 return (ClientAccess.Unlimited, null);
             case AccessMode.Unknown:
-                return (
-                    null,
-                    new(
-                        FailureCode.NotReady,
-                        "This node has not caught up with the cluster since it started, so it does not know whether this request needs "
-                            + "a token. Nothing was done; try again in a moment, or use another node."
-                    )
-                );
+                return (null, _tokensUnknown);
             case AccessMode.Closed:
                 return (
                     null,
@@ -172,7 +198,8 @@ internal sealed class AccessControl(
         // Read only once, so that both checks use the same tokens.
         var tokens = directory.Current;
         var mode = ModeOf(tokens);
-        if (browsers.Refuse(context.Request, isOpen: mode is AccessMode.Open or AccessMode.Unknown) is { } foreign)
+        var isOpen = mode is AccessMode.Open or AccessMode.Unknown;
+        if (browsers.Refuse(context.Request, isOpen) is { } foreign)
         {
             return RefuseAsync(context, foreign);
         }
@@ -186,6 +213,12 @@ internal sealed class AccessControl(
                 : rule.Needed ?? TokenRole.Read,
             directory.Now
         );
+        if (isOpen && RefuseOtherUser(context) is { } otherUser)
+        {
+            // If the tokens are unknown, the client may have a valid one, and should try again.
+            (access, refusal) = (null, mode == AccessMode.Open ? otherUser : _tokensUnknown);
+        }
+
         if (access is not null && rule.Needed is not null && connections.AddClient(context, access.Share) is { } full)
         {
             (access, refusal) = (null, full);
@@ -203,12 +236,8 @@ internal sealed class AccessControl(
         return watch is null ? next(context) : WatchAsync(context, watch, next);
     }
 
-    /// <summary>Authorizes a client with the current tokens.</summary>
+    /// <summary>Authorizes a client again with the current tokens, after the middleware has accepted its connection.</summary>
     /// <returns>The client's access, or why it is rejected.</returns>
-    public (ClientAccess? Access, Failure? Refusal) Authorize(HttpRequest request, TokenRole needed) =>
-        Authorize(BearerToken.Of(request), needed);
-
-    /// <inheritdoc cref="Authorize(HttpRequest, TokenRole)"/>
     /// <param name="shown">The client's token, or null.</param>
     public (ClientAccess? Access, Failure? Refusal) Authorize(string? shown, TokenRole needed)
     {
@@ -245,7 +274,9 @@ internal sealed class AccessControl(
 /// <summary>Whether clients need tokens.</summary>
 internal enum AccessMode
 {
-    /// <summary>No token is required: the cluster has no tokens, and the node is reachable from this machine only.</summary>
+    /// <summary>
+    /// The cluster has no tokens, and the node is reachable from this machine only. See <see cref="AccessControl.RefuseOtherUser"/>.
+    /// </summary>
     Open,
 
     /// <summary>All clients need a token.</summary>

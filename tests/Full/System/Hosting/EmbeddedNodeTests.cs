@@ -22,7 +22,6 @@ namespace DistDb.Tests.System.Hosting;
 public sealed class EmbeddedNodeTests : IDisposable
 {
     private const int OpenEvent = 110;
-    private const int UnencryptedEvent = 111;
 
     private const string Secret = "a secret that is long enough";
     private const string Token = "a-token-that-is-long-enough";
@@ -119,7 +118,7 @@ public sealed class EmbeddedNodeTests : IDisposable
 
         LoggedEvents().Should().NotContain(OpenEvent);
         using var app = await StartAsync(0, 1);
-        LoggedEvents().Should().Contain(OpenEvent);
+        LoggedEvents().Contains(OpenEvent).Should().Be(!DistDb.Node.Platform.HostSystem.Current.IdentifiesClients);
         await using var local = await OpenAsync(app);
         (await ReadAsync(local, "SELECT text FROM notes")).Should().Be("kept");
         await using var waiter = ProcessCluster.CreateEmpty();
@@ -145,6 +144,19 @@ public sealed class EmbeddedNodeTests : IDisposable
     }
 
     [Fact]
+    public void A_network_address_needs_TLS_or_an_explicit_option()
+    {
+        var options = new DistDbOptions
+        {
+            Nodes = ["http://192.0.2.1:7070"],
+            ClusterSecret = Secret,
+            DataFolder = _folder.FullName,
+        };
+
+        options.Invoking(SettingsFactory.Create).Should().Throw<ArgumentException>().WithMessage("*CertificateFile*AllowHttp*");
+    }
+
+    [Fact]
     public async Task The_cluster_secret_creates_the_first_token_of_a_node_that_other_machines_can_reach()
     {
         // The node is configured for all addresses, but its socket is bound to loopback.
@@ -153,6 +165,7 @@ public sealed class EmbeddedNodeTests : IDisposable
             {
                 Nodes = [$"http://localhost:{_basePort}"],
                 Listen = "0.0.0.0",
+                AllowHttp = true,
                 ClusterSecret = Secret,
                 DataFolder = _folder.FullName,
             }
@@ -168,12 +181,6 @@ public sealed class EmbeddedNodeTests : IDisposable
             });
         });
         await app.StartAsync();
-        StartupBanner.WarnAboutAccess(
-            settings,
-            app.Services.GetRequiredService<DistDb.Node.Api.Pipeline.AccessControl>().Mode,
-            _log.CreateLogger("")
-        );
-        LoggedEvents().Should().Contain(UnencryptedEvent).And.NotContain(OpenEvent);
         var (secret, token) = (Path.Combine(_folder.FullName, "secret"), Path.Combine(_folder.FullName, "token"));
         await using var waiter = ProcessCluster.CreateEmpty();
         using var http = new HttpClient();
