@@ -140,6 +140,7 @@ internal static class NodeServices
             SecretsOf(provider),
             location.IsLoopback
         ));
+        services.AddSingleton<TokenConfirmation>();
         services.AddSingleton<SchemaGate>();
         services.AddSingleton(_ => new Gates(settings.Http.RequestsMax));
         services.AddSingleton(_ => new MemoryBudget(settings.Http.RequestMemoryBytes, MemoryBudget.NodeFreeBytes));

@@ -147,7 +147,7 @@ internal sealed class ArchivePlan
             foreach (var write in batch?.Writes ?? [])
             {
                 Note(write.Command.Operation);
-                Tokens = Tokens?.After(write.Command.Operation, batch!);
+                Tokens = Tokens?.After(write.Command.Operation, batch!, Index);
             }
 
             // Only a later entry shows to which database a staging database belongs.

@@ -117,6 +117,9 @@ internal enum FailureCode : byte
 
     /// <summary>An earlier attempt of the write was committed, but its result is not stored. Nodes never send this to each other.</summary>
     ResultGone = 37,
+
+    /// <summary>A change of the tokens is committed, but some members may not enforce it. Nodes never send this to each other.</summary>
+    PartlyApplied = 38,
 }
 
 /// <summary>A failed request, with the information for the client.</summary>

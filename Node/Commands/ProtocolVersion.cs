@@ -76,6 +76,9 @@ internal static class ProtocolVersion
 
     /// <summary>Gate: a staged backup contains its idempotency keys. An older node would stop if its own file had one of them.</summary>
     public const int RestoredKeys = Release08;
+
+    /// <summary>Gate: the cluster's state contains the entry that has created a token.</summary>
+    public const int TokenEntries = Release08;
 }
 
 /// <summary>

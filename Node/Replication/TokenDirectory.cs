@@ -32,6 +32,9 @@ internal sealed partial class TokenDirectory(
     public TokenSet? Current =>
         applied.Rules.Tokens is { } tokens && (tokens.All.Count > 0 || (availability.IsMember && catchUp.HasTokens)) ? tokens : null;
 
+    /// <summary>The entry up to which this node enforces all changes of the tokens.</summary>
+    public long Index => applied.Rules.Index;
+
     /// <summary>Whether the data that this node started with has no tokens.</summary>
     public bool FoundNone => applied.Rules.Tokens is { All.Count: 0 };
 

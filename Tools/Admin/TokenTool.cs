@@ -1,6 +1,9 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
+using System.Net;
+using System.Net.Http.Json;
+using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using DistDb.Node.Api;
 using DistDb.Node.Api.Admin;
@@ -39,15 +42,7 @@ internal static class TokenTool
                 RunAsync(
                     parsed,
                     connection,
-                    // Do not retry: if the response is lost, the created token is useless.
-                    cluster =>
-                        cluster.Client.SendAsync<NewTokenAnswer>(
-                            cluster.Current,
-                            HttpMethod.Post,
-                            "/tokens/init",
-                            body: null,
-                            cancellation
-                        ),
+                    cluster => CreateAsync(parsed, cluster, "/tokens/init", request: null, cancellation),
                     ApiJsonContext.Default.NewTokenAnswer,
                     ShowNew,
                     cancellation,
@@ -87,9 +82,9 @@ internal static class TokenTool
                     parsed,
                     connection,
                     cluster =>
-                        cluster.Client.SendAsync<NewTokenAnswer>(
-                            cluster.Current,
-                            HttpMethod.Post,
+                        CreateAsync(
+                            parsed,
+                            cluster,
                             "/tokens",
                             new TokenRequest(
                                 parsed.GetValue(name)!,
@@ -106,6 +101,40 @@ internal static class TokenTool
         );
         return command;
     }
+
+    /// <summary>Creates a token. It does not retry, because the token is useless if its response was lost.</summary>
+    private static Task<NewTokenAnswer> CreateAsync(
+        ParseResult parsed,
+        ClusterConnection cluster,
+        string path,
+        TokenRequest? request,
+        CancellationToken cancellation
+    ) =>
+        cluster.Client.SendAsync(
+            cluster.Current,
+            new(HttpMethod.Post, new Uri(cluster.Current, path))
+            {
+                Content = request is null ? null : JsonContent.Create(request, ApiJsonContext.Default.TokenRequest),
+            },
+            async (response, body, limit) =>
+            {
+                using var json = await JsonDocument.ParseAsync(body, default, limit.Token);
+                if (response.IsSuccessStatusCode)
+                {
+                    return json.Deserialize(ApiJsonContext.Default.NewTokenAnswer)!;
+                }
+
+                // The first token exists even if some nodes have not confirmed it.
+                if (json.RootElement.TryGetProperty("token", out var token))
+                {
+                    await parsed.InvocationConfiguration.Output.WriteLineAsync(token.GetString());
+                }
+
+                throw new ToolException(json.RootElement.GetProperty("detail").ToString(), ExitCode.Failure);
+            },
+            cancellation,
+            accepted: HttpStatusCode.GatewayTimeout
+        );
 
     private static Command CreateList()
     {
@@ -147,7 +176,7 @@ internal static class TokenTool
     {
         var name = NameArgument("The token's name");
         var connection = new ConnectionOptions();
-        var command = new Command("revoke", "Revoke a token; each node rejects it as soon as it has received the change") { name };
+        var command = new Command("revoke", "Revoke a token; fails if a member does not confirm that it rejects the token") { name };
         connection.AddTo(command);
         command.SetTool(
             (parsed, cancellation) =>

@@ -113,6 +113,8 @@ internal static partial class TokenEndpoints
     ) =>
         door.Mode switch
         {
+            AccessMode.Open when !door.HasSecret(context.Request) && AccessControl.RefuseOtherUser(context) is { } refusal =>
+                Problem.ToResult(refusal),
             var mode when mode == AccessMode.Open || (LacksFirstToken(directory) && door.HasSecret(context.Request)) => await MakeAsync(
                 context,
                 directory,
@@ -160,6 +162,7 @@ internal static partial class TokenEndpoints
         HttpContext context,
         ClusterTopology topology,
         TokenDirectory directory,
+        TokenConfirmation confirmation,
         ILogger<AccessControl> logger
     )
     {
@@ -168,10 +171,14 @@ internal static partial class TokenEndpoints
             case WriteResult.Done { Index: var index }:
                 var by = ByWhom(context);
                 LogRevoked(logger, name, by);
-                return Results.Json(
-                    new RevokedTokenAnswer(name, index.Value, topology.Self.Value),
-                    ApiJsonContext.Default.RevokedTokenAnswer
-                );
+                return await ConfirmAsync(index.Value, "is revoked")
+                    ?? Results.Json(
+                        new RevokedTokenAnswer(name, index.Value, topology.Self.Value),
+                        ApiJsonContext.Default.RevokedTokenAnswer
+                    );
+            case WriteResult.NotDone { Failure: { Code: FailureCode.NoSuchToken } failure }:
+                // A client that repeats its request takes this error for a success.
+                return await ConfirmAsync(directory.Index, "is revoked or unknown") ?? Problem.ToResult(failure);
             case WriteResult.NotDone { Failure: { Code: FailureCode.OutcomeUnknown } failure }:
                 return Problem.ToResult(
                     failure with
@@ -186,6 +193,11 @@ internal static partial class TokenEndpoints
             case var result:
                 throw new System.Diagnostics.UnreachableException(result.GetType().Name);
         }
+
+        async Task<IResult?> ConfirmAsync(long index, string state) =>
+            await confirmation.WaitAsync(index, $"The token \"{name}\" {state}", "still accept it", context.RequestAborted) is { } partly
+                ? Problem.ToResult(partly)
+                : null;
     }
 
     private static async Task<IResult> MakeAsync(
@@ -215,9 +227,19 @@ internal static partial class TokenEndpoints
 
         switch (await directory.ChangeAsync(operation, caller, context.RequestAborted))
         {
-            case WriteResult.Done:
+            case WriteResult.Done { Index.Value: var index }:
                 var by = ByWhom(context);
                 LogCreated(logger, wanted.Name, wanted.Role, by);
+                var confirmation = context.RequestServices.GetRequiredService<TokenConfirmation>();
+                var (done, risk) = (
+                    $"The token \"{wanted.Name}\" was created, and tokens are required",
+                    "still serve clients without a token"
+                );
+                if (mustBeFirst && await confirmation.WaitAsync(index, done, risk, context.RequestAborted) is { } partly)
+                {
+                    // The operator needs the token, because it is the only one.
+                    return Problem.ToResult(partly, KeyValuePair.Create<string, object?>("token", token));
+                }
 
                 // Not an error: a token may be created before its database, or be meant for metrics only.
                 var warnings = wanted
@@ -261,6 +283,11 @@ internal static partial class TokenEndpoints
         }
 
         var databases = (request.Databases ?? []).Select(text => DatabaseName.TryParse(text ?? "", out var name) ? name.Value : text ?? "");
+        if (databases.Contains(DatabaseName.HistoryQuery.Value))
+        {
+            throw Bad($"Only the role \"admin\" can read \"{DatabaseName.HistoryQuery}\", so remove it from \"databases\"");
+        }
+
         return new(request.Name, role, [.. databases.Distinct().Order(StringComparer.Ordinal)], request.ExpiresInS * 1000);
     }
 

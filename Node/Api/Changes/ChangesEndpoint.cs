@@ -2,10 +2,13 @@ using System.Diagnostics;
 using System.IO.Pipelines;
 using System.Text;
 using System.Text.Json;
+using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Changes;
+using DistDb.Node.Database.Reads;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Transfers;
@@ -77,6 +80,7 @@ internal static partial class ChangesEndpoint
         Authority authority,
         DatabaseMoves moves,
         ChangeReader changes,
+        ReadService reads,
         OfflineService offline,
         Gates gates,
         MemoryBudget budget,
@@ -91,7 +95,7 @@ internal static partial class ChangesEndpoint
         {
             var request = ChangesRequest.Read(context.Request);
             ClientAccess.Of(context).Require(request.Database);
-            await new Follower(context, topology, authority, moves, changes, offline, budget, request, end.Token).RunAsync();
+            await new Follower(context, topology, authority, moves, changes, reads, offline, budget, request, end.Token).RunAsync();
         }
         catch (OperationCanceledException) when (end.IsCancellationRequested)
         {
@@ -112,6 +116,7 @@ internal static partial class ChangesEndpoint
         Authority authority,
         DatabaseMoves moves,
         ChangeReader changes,
+        ReadService reads,
         OfflineService offline,
         MemoryBudget budget,
         ChangesRequest request,
@@ -120,7 +125,8 @@ internal static partial class ChangesEndpoint
     {
         private readonly string _database = request.Database.Value;
         private readonly PipeWriter _body = context.Response.BodyWriter;
-        private string? _cluster;
+        private readonly StoredToken? _token = ClientAccess.Of(context).Token;
+        private Timeline? _timeline;
         private ChangePosition _position;
         private ChangePosition _sent;
         private long _sentAt;
@@ -132,7 +138,8 @@ internal static partial class ChangesEndpoint
         // The creation of the database that it follows; null until this node has one.
         private long? _asOf;
 
-        private FeedId Id => new(_position, _cluster);
+        // A cluster on copied files begins its new timeline shortly after its start, when a feed may already be open.
+        private FeedId Id => new(_position, (topology.Timeline ?? _timeline)?.ShortId);
 
         public async Task RunAsync()
         {
@@ -157,16 +164,16 @@ internal static partial class ChangesEndpoint
                 return false;
             }
 
-            if (topology.ClusterId == Guid.Empty)
+            if ((_timeline = topology.Timeline) is null)
             {
                 const string Detail = "This node does not know its cluster yet. Try again in a moment, or use another node.";
                 await Problem.AnswerAsync(context, new Failure(FailureCode.NotReady, Detail));
                 return false;
             }
 
-            _cluster = FeedId.ClusterOf(topology.ClusterId);
-            _position = request.From?.Position ?? new(changes.EndOf(_database).Value);
-            if ((FindOtherCluster() ?? await changes.FindBeyondLogAsync(_position, end)) is { } foreign)
+            // This database may still lag behind the entry that has created the token.
+            _position = request.From?.Position ?? new(Math.Max(changes.EndOf(_database).Value, _token?.CreatedIndex ?? 0));
+            if ((await changes.FindBeyondLogAsync(_position, end) ?? FindOtherTimeline(_timeline)) is { } foreign)
             {
                 await RefuseAsync(foreign.Failure, foreign.Oldest);
                 return false;
@@ -177,7 +184,7 @@ internal static partial class ChangesEndpoint
             if (await IsDoneAsync(reached, _timeout))
             {
                 var next = changes.NextChanges(_database);
-                switch (await ReadAsync())
+                switch (await FindUnreportedAsync() ?? await ReadAsync())
                 {
                     case ChangesResult.Read { Pieces: var pieces }:
                         await StartAsync(isFromNow);
@@ -201,18 +208,48 @@ internal static partial class ChangesEndpoint
             return true;
         }
 
-        /// <summary>Null unless the client continues from an event of another cluster.</summary>
-        private ChangesResult.Gone? FindOtherCluster() =>
-            request.From is { Cluster: { } other } from && other != _cluster
-                ? new(
-                    changes.EndOf(_database).Value,
-                    new(
-                        FailureCode.ChangesGone,
-                        $"The id {from} belongs to another cluster, or to this one before it was restored or recovered. Read the tables "
-                            + "again, then continue from the index of that response (X-DistDb-Index)."
-                    )
+        /// <summary>Null unless the client's position may be that of another write, so that it would skip changes.</summary>
+        /// <exception cref="RequestRejectedException">Only the client knows to which timeline its plain index belongs.</exception>
+        private ChangesResult.Gone? FindOtherTimeline(Timeline timeline) =>
+            request.From is not { } from || from.IsIn(timeline) ? null
+            : from.TimelineId is null
+                ? throw StrictJson.Bad(
+                    $"This cluster was restored, recovered or copied, so the index {from} may be that of a write that it has lost. If this "
+                        + $"cluster has returned the index since then, send {from}@{timeline.ShortId} instead. Otherwise begin without "
+                        + "\"from\", and read the tables again."
+                )
+            : new(
+                changes.EndOf(_database).Value,
+                new(
+                    FailureCode.ChangesGone,
+                    $"The id {from} belongs to another cluster, or to this one before it was restored or recovered. Begin again without "
+                        + "\"from\", and then read the tables."
+                )
+            );
+
+        /// <summary>Null unless the client asks for a view or a virtual table, whose feed would always be empty.</summary>
+        private async Task<ChangesResult?> FindUnreportedAsync()
+        {
+            const string Sql = "SELECT name FROM sqlite_master WHERE type IN ('table', 'view') AND rootpage = 0";
+            if (request.Tables.Count == 0)
+            {
+                return null;
+            }
+
+            var limits = new ReadLimits(_heartbeat) { RowsMax = long.MaxValue };
+            var result = await reads.QueryAsync(_database, new(Sql, StatementParameters.None), default, limits, end);
+            if (result is not QueryResult.Done { Rows.Rows: var rows })
+            {
+                return new ChangesResult.NotDone(((QueryResult.NotDone)result).Failure);
+            }
+
+            return request.Tables.Intersect(rows.Select(row => row[0].Text), StringComparer.OrdinalIgnoreCase).FirstOrDefault() is { } name
+                ? throw StrictJson.Bad(
+                    $"\"{name}\" is a view or a virtual table, and the feed reports only ordinary tables. Follow the tables that its rows "
+                        + "come from."
                 )
                 : null;
+        }
 
         /// <summary>Sends the next changes, or waits for them. False if the stream has ended.</summary>
         private async Task<bool> FollowAsync()
@@ -247,7 +284,7 @@ internal static partial class ChangesEndpoint
 
         /// <summary>
         /// Reads the next changes. They end where a reported table is replaced, as in a migration that rebuilds it: the client has not seen
-        /// the new table's rows, and must read it again.
+        /// the new table's rows, and must read it again. They also end at a change from before the client's token.
         /// </summary>
         private async Task<ChangesResult> ReadAsync()
         {
@@ -261,12 +298,26 @@ internal static partial class ChangesEndpoint
                     : new ChangesResult.NotDone(refusal);
             }
 
-            var pieces = request.Tables.Count > 0 && result is ChangesResult.Read read ? read.Pieces : [];
+            var pieces = result is ChangesResult.Read read ? read.Pieces : [];
             for (var i = 0; i < pieces.Count; i++)
             {
-                if (pieces[i].MayAlterTable && pieces[i].Read().Select(request.FindReplaced).OfType<string>().FirstOrDefault() is { } table)
+                var index = pieces[i].Position.Index;
+
+                // An old position alone is no reason to refuse. A client with a new token continues if it has missed nothing.
+                if (_token?.MaySee(index, pieces[i].TimeMs) == false && pieces[i].Read().Exists(request.Wants))
                 {
-                    var index = pieces[i].Position.Index;
+                    var detail =
+                        $"The token \"{_token.Name}\" was created after entry {index}, so it cannot read that entry's changes. Get them "
+                        + "with the previous token or an admin token, or begin again without \"from\", and then read the tables.";
+                    return new ChangesResult.Gone(_token.CreatedIndex ?? index, new(FailureCode.ChangesGone, detail));
+                }
+
+                if (
+                    request.Tables.Count > 0
+                    && pieces[i].MayAlterTable
+                    && pieces[i].Read().Select(request.FindReplaced).OfType<string>().FirstOrDefault() is { } table
+                )
+                {
                     var detail =
                         $"Entry {index} renamed another table to \"{table}\", so the changes of its rows are not in this feed. "
                         + "Read the table again, and continue from the index of that response.";
@@ -396,7 +447,7 @@ internal static partial class ChangesEndpoint
             }
             else
             {
-                // A client that began with a plain index then reconnects with the cluster's id, even if no change follows.
+                // A client that began with a plain index then reconnects with the timeline's id, even if no change follows.
                 Write($": following\nid: {Id}\n\n");
             }
 

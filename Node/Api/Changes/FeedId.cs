@@ -1,28 +1,34 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Database.Changes;
 
 namespace DistDb.Node.Api.Changes;
 
 /// <summary>
-/// The id of an event in the change feed, such as <c>17@3fa2b1c0</c>. It names the cluster, because a cluster that was restored or
-/// recovered uses the same indexes for other entries.
+/// The id of an event in the change feed, such as <c>17@3fa2b1c0</c>. It names the timeline, because a cluster that was restored,
+/// recovered or started on old copies of its files uses the same indexes for other entries.
 /// </summary>
-/// <param name="Cluster">The start of the cluster's id; null for a plain index, such as that of a query.</param>
-internal readonly record struct FeedId(ChangePosition Position, string? Cluster)
+/// <param name="TimelineId">The <see cref="Timeline.ShortId"/>; null for a plain index, such as that of a query.</param>
+internal readonly record struct FeedId(ChangePosition Position, string? TimelineId)
 {
-    /// <summary>Enough to distinguish the few clusters that a client can meet at one address.</summary>
-    private const int ClusterDigits = 8;
-
-    /// <summary>The <see cref="Cluster"/> in the ids of a cluster.</summary>
-    public static string ClusterOf(Guid id) => id.ToString("n")[..ClusterDigits];
-
     /// <summary>Parses the result of <see cref="ToString"/>; null if it is invalid.</summary>
     public static FeedId? TryParse(string text)
     {
         var parts = text.Split('@', 2);
-        var cluster = parts.ElementAtOrDefault(1);
-        var isCluster = cluster is null || (cluster.Length == ClusterDigits && cluster.All(char.IsAsciiHexDigitLower));
-        return isCluster && ChangePosition.TryParse(parts[0], out var position) ? new(position, cluster) : null;
+        var id = parts.ElementAtOrDefault(1);
+        var isValid = id is null || (id.Length == Timeline.ShortIdLength && id.All(char.IsAsciiHexDigitLower));
+        return isValid && ChangePosition.TryParse(parts[0], out var position) ? new(position, id) : null;
     }
 
-    public override string ToString() => Cluster is null ? $"{Position}" : $"{Position}@{Cluster}";
+    /// <summary>
+    /// Whether this position certainly belongs to the log of a timeline. A plain index can come from any ancestor, so it is certain only
+    /// if it precedes the first branch.
+    /// </summary>
+    public bool IsIn(Timeline timeline)
+    {
+        var (id, index) = (TimelineId ?? timeline.Parts.Last().Timeline.ShortId, Position.Index);
+        return this is { TimelineId: null, Position.Index: 0 }
+            || timeline.Log.Any(part => part.Timeline.ShortId == id && index <= part.LastIndex);
+    }
+
+    public override string ToString() => TimelineId is null ? $"{Position}" : $"{Position}@{TimelineId}";
 }

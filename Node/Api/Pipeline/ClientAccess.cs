@@ -85,8 +85,11 @@ internal sealed record ClientAccess(StoredToken? Token)
         }
     }
 
+    /// <summary>The query history has the SQL of all databases, including values that were deleted before a token was created.</summary>
     private Failure? RefusalOf(string database) =>
-        Token is not { Databases.Count: > 0 } ? null
+        database == DatabaseName.HistoryQuery.Value && Role < TokenRole.Admin
+            ? TokenRoles.Refusal("Reading the query history", TokenRole.Admin, Role)
+        : Token is not { Databases.Count: > 0 } ? null
         : Watch is not null ? Watch.Authority.CheckToken(Caller, database)
         : Token.MayUse(database) ? null
         : Token.RefusalOf(database);

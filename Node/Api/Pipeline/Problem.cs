@@ -35,6 +35,7 @@ internal static class Problem
             FailureCode.Overloaded => (ErrorCodes.Overloaded, StatusCodes.Status503ServiceUnavailable, "Overloaded"),
             FailureCode.NoQuorum => (ErrorCodes.NoQuorum, StatusCodes.Status503ServiceUnavailable, "No majority available"),
             FailureCode.OutcomeUnknown => (ErrorCodes.OutcomeUnknown, StatusCodes.Status504GatewayTimeout, "Outcome unknown"),
+            FailureCode.PartlyApplied => ("partly_applied", StatusCodes.Status504GatewayTimeout, "Not confirmed by all nodes"),
             FailureCode.IdReused => (ErrorCodes.IdReused, StatusCodes.Status409Conflict, "The id was used for another write"),
             FailureCode.ResultGone => (ErrorCodes.ResultGone, StatusCodes.Status410Gone, "The write was committed, but its result is gone"),
             FailureCode.Conflict => (ErrorCodes.Conflict, StatusCodes.Status409Conflict, "Conflict with the current state"),

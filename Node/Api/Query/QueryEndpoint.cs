@@ -46,7 +46,7 @@ internal sealed class QueryEndpoint(
         routes
             .MapGet("/history", context => endpoint.Value.HistoryAsync(context))
             .Accepts("database", "table", "node", "operation", "contains", "since", "limit", "consistency", "objects", "pretty")
-            .Needs(TokenRole.Read);
+            .Needs(TokenRole.Admin, isLocalRead: _ => true);
     }
 
     private async Task HandleAsync(HttpContext context, RequestBody.Parser<(QueryRequest?, byte[]?)> parse)

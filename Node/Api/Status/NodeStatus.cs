@@ -40,6 +40,9 @@ internal sealed record NodeStatus
     /// </summary>
     public long? ReachedIndex { get; init; }
 
+    /// <inheritdoc cref="NodeView.TokensIndex"/>
+    public long? TokensIndex { get; init; }
+
     /// <summary>The oldest entry in the log, or the next index if the log is empty.</summary>
     public required long FirstLogIndex { get; init; }
 

@@ -53,6 +53,7 @@ internal sealed class StatusBuilder(
             CommitIndex = view.CommitIndex.Value,
             AppliedIndex = view.AppliedIndex.Value,
             ReachedIndex = view.ReachedIndex.Value,
+            TokensIndex = view.TokensIndex,
             FirstLogIndex = view.FirstLogIndex.Value,
             LastLogIndex = view.LastLogIndex.Value,
             StalenessMs = (long?)view.Staleness?.TotalMilliseconds,
@@ -155,7 +156,8 @@ internal sealed class StatusBuilder(
     private static long? LastContactMs(PeerView peer) =>
         peer.Link.Silence is { } silence ? Math.Max(0, (long)silence.TotalMilliseconds) : null;
 
-    private static NodeStatus? StatusOf(PeerView peer) =>
+    /// <summary>A peer's last report; null if there is none.</summary>
+    public static NodeStatus? StatusOf(PeerView peer) =>
         peer.Report is { } report ? JsonSerializer.Deserialize(report.Span, ApiJsonContext.Default.NodeStatus) : null;
 
     /// <summary>Reads only this value from a peer's last report, because it is needed several times a second.</summary>

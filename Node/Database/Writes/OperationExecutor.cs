@@ -118,7 +118,7 @@ internal sealed class OperationExecutor(ClusterState state)
 
                 return isOptional ? null : new(FailureCode.NoSuchDatabase, $"The database \"{name}\" does not exist.");
             case CreateTokenOperation create:
-                return state.Tokens.Add([new(create, entry.TimeMs)], entry, IsLeaving)?.Reason;
+                return state.Tokens.Add([StoredToken.Of(create, entry)], entry, IsLeaving, create.MustBeFirst)?.Reason;
             case RevokeTokenOperation { Name: var name }:
                 return state.Tokens.Remove(name);
             case SaveQueryOperation { Query: var query }:
@@ -168,7 +168,7 @@ internal sealed class OperationExecutor(ClusterState state)
     private Failure? Receive(LoadDatabaseOperation load, EntryContext entry)
     {
         state.Tokens.RemoveDatabase(load.Name);
-        if (state.Tokens.Add(load.Arrival!.Tokens, entry, IsLeaving) is var (name, refusal))
+        if (state.Tokens.Add([.. load.Arrival!.Tokens.Select(StoredToken.Of)], entry, IsLeaving) is var (name, refusal))
         {
             return refusal with { Detail = $"The target does not accept the token \"{name}\". {refusal.Detail}" };
         }

@@ -27,6 +27,12 @@ internal sealed record StoredToken(
     /// <summary>See <see cref="Caller.TokenId"/>. Every token is newly generated, so its hash identifies it.</summary>
     public string Id { get; } = IdOf(Hash.Span);
 
+    /// <summary>
+    /// The entry that has created it. Null if that is not recorded: before <see cref="ProtocolVersion.TokenEntries"/>, and if it has come
+    /// from another cluster, together with its databases.
+    /// </summary>
+    public long? CreatedIndex { get; init; }
+
     /// <inheritdoc cref="SharedLimit.ShareOf"/>
     public string? Share => SharedLimit.ShareOf(Id, Role);
 
@@ -46,6 +52,13 @@ internal sealed record StoredToken(
     /// <summary>The token that an entry creates at a time, in milliseconds since 1970 UTC.</summary>
     public static StoredToken Of(CreateTokenOperation create, long timeMs) =>
         new(create.Name, create.Role, create.Databases, timeMs, timeMs + create.LifetimeMs, create.Hash);
+
+    /// <summary>The token that an entry creates.</summary>
+    public static StoredToken Of(CreateTokenOperation create, EntryContext entry) =>
+        Of(create, entry.TimeMs) with
+        {
+            CreatedIndex = entry.Protocol >= ProtocolVersion.TokenEntries ? entry.Index : null,
+        };
 
     /// <summary>The token that another cluster has described with <see cref="ToArriving"/>.</summary>
     public static StoredToken Of(Arrival.Token token) => Of(token.Creation, token.TimeMs);
@@ -72,6 +85,13 @@ internal sealed record StoredToken(
         : CreatedMs is < 0 or > DatabaseWriter.TimeMsMax || ExpiresMs <= CreatedMs || ExpiresMs > DatabaseWriter.TimeMsMax
             ? "Its creation and then its expiry must be between the years 1970 and 9999"
         : null;
+
+    /// <summary>
+    /// Whether the token may see the changes of an entry. An entry from before its creation can contain values that were deleted before
+    /// the client got access. The time is only a substitute for the index, because many entries can have the same time.
+    /// </summary>
+    public bool MaySee(long index, long timeMs) =>
+        Role == TokenRole.Admin || (CreatedIndex is { } created ? index > created : timeMs >= CreatedMs);
 
     /// <summary>Whether it has expired.</summary>
     public bool HasExpired(DateTimeOffset now) => now.ToUnixTimeMilliseconds() >= ExpiresMs;

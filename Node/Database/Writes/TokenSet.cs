@@ -103,10 +103,11 @@ internal sealed class TokenSet
     /// <summary>The tokens after a committed operation. A database that moved away counts as dropped; expired tokens are kept.</summary>
     /// <param name="operation">Null for a write of statements.</param>
     /// <param name="batch">The operation's entry.</param>
-    public TokenSet After(Operation? operation, WriteBatch batch) =>
+    /// <param name="index">The entry's index.</param>
+    public TokenSet After(Operation? operation, WriteBatch batch, long index) =>
         operation switch
         {
-            CreateTokenOperation create => With(StoredToken.Of(create, batch.TimeMs)),
+            CreateTokenOperation create => With(StoredToken.Of(create, EntryContext.Of(index, batch))),
             RevokeTokenOperation revoke => Except(revoke.Name),
             DropDatabaseOperation { RestoredTokens: [_, ..] restored } => With(SelectNew(restored)),
             DropDatabaseOperation drop when batch.Scope.Others.Contains(drop.Name) => Without(drop.Name),

@@ -25,7 +25,17 @@ internal sealed class TokenTable(Connection connection) : IDisposable
     /// <summary>A new token deletes up to this many expired ones, so that a backlog shrinks, and each entry stays short.</summary>
     private const int DeletedMax = 8;
 
-    private const string Select = "SELECT name, hash, role, ifnull(databases, ''), created_ms, expires_ms FROM _distdb_tokens";
+    /// <summary>
+    /// Begins the name of a row of <c>_distdb_settings</c> with a <see cref="StoredToken.CreatedIndex"/>. A new column would make the files
+    /// of upgraded nodes differ from the others.
+    /// </summary>
+    private const string IndexRow = "token ";
+
+    private const string Select = $"""
+        SELECT name, hash, role, ifnull(databases, ''), created_ms, expires_ms,
+            (SELECT value FROM _distdb_settings WHERE name = '{IndexRow}' || token.name)
+        FROM _distdb_tokens AS token
+        """;
 
     private readonly InternalStatement _read = connection.CreateInternal($"{Select} WHERE name = ?1");
 
@@ -98,9 +108,15 @@ internal sealed class TokenTable(Connection connection) : IDisposable
     /// <param name="tokens">The tokens, with the times of their creation.</param>
     /// <param name="entry">The open entry.</param>
     /// <param name="isLeaving">Returns whether a database is being moved away. Deleting one of its tokens would fail the move.</param>
+    /// <param name="mustBeFirst">See <see cref="CreateTokenOperation.MustBeFirst"/>.</param>
     /// <returns>The first token that was not added, and why; or null. The caller then rolls back.</returns>
     /// <exception cref="StorageFailedException">The file cannot be written.</exception>
-    public (string Name, Failure Reason)? Add(IReadOnlyList<Arrival.Token> tokens, EntryContext entry, Func<string, bool> isLeaving)
+    public (string Name, Failure Reason)? Add(
+        IReadOnlyList<StoredToken> tokens,
+        EntryContext entry,
+        Func<string, bool> isLeaving,
+        bool mustBeFirst = false
+    )
     {
         var current = ReadCurrent();
         var lastMs = entry.TimeMs - (current.All.Count + tokens.Count > CountMax ? 0 : ExpiredKeptMs);
@@ -108,11 +124,10 @@ internal sealed class TokenTable(Connection connection) : IDisposable
         List<string> names = [.. expired.Where(t => !t.Databases.Any(isLeaving)).Take(DeletedMax * tokens.Count).Select(t => t.Name)];
         names.ForEach(Delete);
         current = current.Except(names);
-        foreach (var token in tokens)
+        foreach (var stored in tokens)
         {
             // Permanent admin tokens are exempt from the limit: an operator who has lost them all needs a new one to revoke others.
-            var stored = StoredToken.Of(token);
-            if (FindRefusal(token.Creation, current, stored.IsLasting ? int.MaxValue : CountMax) is { } refusal)
+            if (FindRefusal(stored, mustBeFirst, current, stored.IsLasting ? int.MaxValue : CountMax) is { } refusal)
             {
                 return (stored.Name, refusal);
             }
@@ -131,10 +146,10 @@ internal sealed class TokenTable(Connection connection) : IDisposable
         return null;
     }
 
-    private static Failure? FindRefusal(CreateTokenOperation token, TokenSet others, int countMax)
+    private static Failure? FindRefusal(StoredToken token, bool mustBeFirst, TokenSet others, int countMax)
     {
         var count = others.All.Count;
-        if (token.MustBeFirst && count > 0)
+        if (mustBeFirst && count > 0)
         {
             return new(
                 FailureCode.Conflict,
@@ -150,7 +165,7 @@ internal sealed class TokenTable(Connection connection) : IDisposable
             );
         }
 
-        if (count == 0 && token is not { Role: TokenRole.Admin, LifetimeMs: null })
+        if (count == 0 && !token.IsLasting)
         {
             return new(
                 FailureCode.Conflict,
@@ -241,12 +256,18 @@ internal sealed class TokenTable(Connection connection) : IDisposable
             .Bind(5, token.CreatedMs)
             .Bind(6, token.ExpiresMs ?? 0)
             .Run();
+        if (token.CreatedIndex is { } index)
+        {
+            using var add = connection.CreateInternal("INSERT OR REPLACE INTO _distdb_settings VALUES (?1, ?2)");
+            add.Bind(1, IndexRow + token.Name).Bind(2, index).Run();
+        }
     }
 
     private void Delete(string name)
     {
         _touched.Add(name);
         _remove.Bind(1, name).Run();
+        ClusterState.SetText(connection, IndexRow + name, null);
     }
 
     /// <summary>The tokens with the changes of the open entry.</summary>
@@ -261,7 +282,10 @@ internal sealed class TokenTable(Connection connection) : IDisposable
             long? expiresMs = rows.IsNull(5) ? null : Math.Clamp(rows.Integer(5), 1, DatabaseWriter.TimeMsMax);
             var createdMs = Math.Clamp(rows.Integer(4), 0, expiresMs - 1 ?? DatabaseWriter.TimeMsMax);
             var databases = rows.Text(3).Split(',', StringSplitOptions.RemoveEmptyEntries);
-            yield return new(rows.Text(0), (TokenRole)rows.Integer(2), databases, createdMs, expiresMs, rows.Blob(1));
+            yield return new(rows.Text(0), (TokenRole)rows.Integer(2), databases, createdMs, expiresMs, rows.Blob(1))
+            {
+                CreatedIndex = rows.IsNull(6) ? null : rows.Integer(6),
+            };
         }
     }
 }

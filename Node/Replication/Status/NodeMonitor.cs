@@ -22,6 +22,7 @@ internal sealed class NodeMonitor(
             CommitIndex = replica.Raft.CommitIndex,
             AppliedIndex = replica.Position.Applied,
             ReachedIndex = replica.Scheduler.Reached,
+            TokensIndex = replica.Applied.Rules.Index,
             FirstLogIndex = replica.Log.BaseIndex.Next,
             LastLogIndex = replica.Log.LastIndex,
             Staleness = replica.Staleness.Measure(replica.Scheduler.Reached),

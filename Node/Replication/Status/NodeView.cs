@@ -34,6 +34,9 @@ internal sealed record NodeView
     /// <inheritdoc cref="Writes.LaneSet.Reached"/>
     public required LogIndex ReachedIndex { get; init; }
 
+    /// <inheritdoc cref="TokenDirectory.Index"/>
+    public long TokensIndex { get; init; }
+
     /// <summary>The oldest entry in the log, or the next index if the log is empty.</summary>
     public required LogIndex FirstLogIndex { get; init; }
 

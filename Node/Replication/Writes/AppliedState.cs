@@ -21,6 +21,9 @@ internal sealed record WriteRules(ClusterPhase Phase, NodeId Master, SchemaPolic
     /// </summary>
     public ImmutableHashSet<string> Dropping { get; init; } = [];
 
+    /// <summary>The rules reflect all entries up to this one, and possibly later ones.</summary>
+    public long Index { get; init; }
+
     /// <summary>The moves to and from other clusters, by database name.</summary>
     public ImmutableDictionary<string, DatabaseMove> Moves { get; init; } = [];
 
@@ -46,8 +49,9 @@ internal sealed record WriteRules(ClusterPhase Phase, NodeId Master, SchemaPolic
         batch
             .Writes.Select(write => write.Command.Operation)
             .Aggregate(this, (rules, operation) =>
-                rules.AfterMove(operation).After(operation, batch) with
+                rules.AfterMove(operation).After(operation, batch, index) with
                 {
+                    Index = index,
                     Lineage = rules.Lineage.After(operation),
                     Alarms = Alarm.After(rules.Alarms, operation, index),
                 }
@@ -63,7 +67,7 @@ internal sealed record WriteRules(ClusterPhase Phase, NodeId Master, SchemaPolic
                     : Moves.Remove(name),
             };
 
-    private WriteRules After(Operation? operation, WriteBatch batch) =>
+    private WriteRules After(Operation? operation, WriteBatch batch, long index) =>
         (operation, Tokens) switch
         {
             (PromoteOperation promote, _) => this with { Master = new(promote.Node) },
@@ -72,10 +76,10 @@ internal sealed record WriteRules(ClusterPhase Phase, NodeId Master, SchemaPolic
             (DropDatabaseOperation drop, { } tokens) when batch.Scope.Others.Contains(drop.Name) => this with
             {
                 // Clients need their tokens to learn the address of a database that has moved.
-                Tokens = Moves.ContainsKey(drop.Name) ? tokens : tokens.After(drop, batch),
+                Tokens = Moves.ContainsKey(drop.Name) ? tokens : tokens.After(drop, batch, index),
                 Dropping = Dropping.Add(drop.Name),
             },
-            _ => this with { Tokens = Tokens?.After(operation, batch) },
+            _ => this with { Tokens = Tokens?.After(operation, batch, index) },
         };
 }
 
@@ -173,6 +177,7 @@ internal sealed class AppliedState(DatabaseSet databases)
             : ClusterPhase.Unformed;
         var stored = new WriteRules(phase, new(cluster.MasterNode), cluster.SchemaPolicy, cluster.Tokens.Committed)
         {
+            Index = databases.PositionOf(DatabaseName.Cluster),
             Moves = cluster.Moves.Committed,
             Alarms = cluster.Alarms.Committed,
             Lineage = cluster.Lineage.Committed with { Timeline = cluster.Timeline },

@@ -10,7 +10,7 @@ export function NewTokenNotice() {
   return (
     newToken && (
       <Alert
-        color="green"
+        color={newToken.warnings.length > 0 ? 'orange' : 'green'}
         mb="md"
         icon={<KeyIcon />}
         title={`Token "${newToken.name}" created`}
@@ -19,6 +19,11 @@ export function NewTokenNotice() {
         onClose={() => showNewToken(null)}
       >
         <Text size="sm">Copy it now. It will not be shown again.</Text>
+        {newToken.warnings.map(warning => (
+          <Text key={warning} size="sm" fw={700}>
+            {warning}
+          </Text>
+        ))}
         <Group gap="xs">
           <CodeBlock text={newToken.token} label="Token value" />
           <CopyButton text={newToken.token} />

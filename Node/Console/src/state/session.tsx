@@ -95,7 +95,7 @@ export function SessionProvider({ children }: { children: ReactNode }) {
       access,
       can,
       mayUse,
-      mayOpen: page => (page === 'tokens' ? can('admin') : page !== 'history' || mayUse('history_query')),
+      mayOpen: page => (page !== 'tokens' && page !== 'history') || can('admin'),
       hasToken: token !== null,
       signIn: change,
       signOut: () => {

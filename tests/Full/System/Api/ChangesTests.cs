@@ -204,6 +204,21 @@ public sealed class ChangesTests(ApiCluster api)
         }
     }
 
+    [Fact]
+    public async Task Feed_of_a_view_or_a_virtual_table_is_rejected()
+    {
+        await DoAsync("main", "CREATE DATABASE unreported");
+        await DoAsync("unreported", "CREATE VIRTUAL TABLE docs USING fts5(body)");
+        await DoAsync("unreported", "CREATE VIEW one AS SELECT 1");
+
+        foreach (var tables in (string[])["table=Docs", "table=later&table=one"])
+        {
+            (await RefusedAsync(Cluster[1], $"/changes?database=unreported&{tables}"))
+                .Should()
+                .Be((HttpStatusCode.BadRequest, "bad_request"));
+        }
+    }
+
     [Theory]
     [InlineData("/changes?database=nowhere", HttpStatusCode.NotFound, "no_such_database")]
     [InlineData("/changes?database=history_query", HttpStatusCode.BadRequest, "bad_request")]

@@ -63,7 +63,7 @@ public sealed class RouteAccessTests(GuardedCluster guarded) : IClassFixture<Gua
         ("GET /outbox", TokenRole.Write, "/outbox", null),
         ("POST /outbox/retry", TokenRole.Write, "/outbox/retry?id=none", ""),
         ("POST /outbox/discard", TokenRole.Write, "/outbox/discard?id=none", ""),
-        ("GET /history", TokenRole.Read, "/history", null),
+        ("GET /history", TokenRole.Admin, "/history", null),
         ("GET /changes", TokenRole.Read, "/changes", null),
         ("DELETE /changes", TokenRole.Admin, "/changes?table=none", null),
         ("GET /databases", TokenRole.Read, "/databases", null),

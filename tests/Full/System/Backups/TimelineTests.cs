@@ -147,11 +147,14 @@ public sealed class TimelineTests : IAsyncLifetime
         cluster.Kill();
         cluster.CopyDirectories(to: snapshot);
         await InsertAsync("abandoned", 5);
+        var abandoned = $"{await cluster.IndexAsync()}@{parent}";
         cluster.Kill();
         cluster.CopyDirectories(from: snapshot);
 
         await InsertAsync("new", 9);
 
+        var feed = await new TokenClient(cluster.Master.Address, GuardedCluster.Admin).GetAsync($"/changes?database=shop&from={abandoned}");
+        feed.Status.Should().Be(410, "the cluster's id is the same, but the entry is another one");
         await cluster.RequireToolAsync("restore", "scheduled", "--source", "shop", "--at", "last");
         await cluster.RequireToolAsync("restore", "manual", "--from", manual, "--archive", _place.Archive, "--at", "last");
         await cluster.RequireToolAsync("restore", "other", "--source", "shop", "--at", "last", "--timeline", parent);

@@ -92,6 +92,39 @@ public sealed class RecoveryTests
     }
 
     [Fact]
+    public async Task A_feed_continues_after_a_recovery_only_from_a_position_that_has_survived()
+    {
+        await using var cluster = await ProcessCluster.StartAsync();
+        var kept = (await cluster.Master.ExecAsync("CREATE TABLE t (a)")).Index;
+        var old = (await cluster.Master.GetAsync("/status")).Json.GetProperty("cluster_id").GetString()![..8];
+        await cluster.ConvergeAsync();
+        await cluster[2].StopAsync();
+        var lost = 0L;
+        for (var i = 0; i < 15; i++)
+        {
+            lost = (await cluster.Master.ExecAsync("INSERT INTO t VALUES ('lost')")).Index;
+        }
+
+        cluster[0].Kill();
+        cluster[1].Kill();
+        (await RecoverAsync(cluster, 2, "--force", "--yes")).Item1.Should().Be(0);
+        cluster[2].Start();
+        await cluster.WaitUntilAsync("it is ready", cluster[2].IsReadyAsync);
+        while ((await cluster[2].ExecAsync("INSERT INTO t VALUES ('new')")).Index <= lost) { }
+
+        var client = new TokenClient(cluster[2].Address, "none");
+        var own = (await client.GetAsync("/status")).Json.GetProperty("cluster_id").GetString()![..8];
+        var ambiguous = await client.GetAsync($"/changes?from={lost}");
+        ambiguous.Status.Should().Be(400);
+        ambiguous.Text.Should().Contain($"{lost}@{own}");
+        (await client.GetAsync($"/changes?from={lost}@{old}")).Code.Should().Be("changes_gone");
+        foreach (var from in (string[])[$"{kept}", $"{kept}@{old}", $"{lost}@{own}"])
+        {
+            (await client.GetAsync($"/changes?from={from}")).Text.Should().Contain("\"new\"", from);
+        }
+    }
+
+    [Fact]
     public async Task Survivor_can_start_a_new_cluster_that_the_other_nodes_join()
     {
         await using var cluster = await ProcessCluster.StartAsync();

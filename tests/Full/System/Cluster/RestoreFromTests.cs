@@ -235,6 +235,8 @@ public sealed class RestoreFromTests : IDisposable
                 .WithMessage("*another cluster*");
             refusal.Which.StatusCode.Should().Be(HttpStatusCode.Gone);
         }
+
+        (await new TokenClient(cluster.Master.Address, "none").GetAsync($"/changes?from={index}")).Status.Should().Be(400);
     }
 
     /// <summary>Executes a statement in one database of the backup, which keeps valid checksums.</summary>

@@ -28,12 +28,9 @@ public sealed class TokenClusterTests
         }
 
         (await SendAsync(cluster[2], HttpMethod.Delete, "/tokens/app", null, Initial)).IsOk.Should().BeTrue();
-        (await SendAsync(cluster[2], HttpMethod.Get, "/status", null, token))
-            .Status.Should()
-            .Be(401, "the node that was asked goes by it at once");
         foreach (var node in cluster.Nodes)
         {
-            await UntilStatusAsync(cluster, node, token, 401);
+            (await SendAsync(node, HttpMethod.Get, "/status", null, token)).Status.Should().Be(401);
         }
 
         (await SendAsync(cluster[0], HttpMethod.Delete, "/tokens/app", null, Initial)).Code.Should().Be("no_such_token");
@@ -41,6 +38,40 @@ public sealed class TokenClusterTests
             .Code.Should()
             .Be("conflict", "no admin token would be left");
         (await SendAsync(cluster[0], HttpMethod.Post, "/tokens/init", null, null)).Code.Should().Be("conflict");
+    }
+
+    [Fact]
+    public async Task Revoking_fails_until_every_member_rejects_the_token()
+    {
+        await using var cluster = await StartAsync(_ => Initial);
+        var token = await MakeAsync(cluster[0], Initial, """{"name":"app","role":"read"}""");
+        cluster.Nodes.ToList().ForEach(node => node.Authenticate(Initial));
+        await StopLastAsync(cluster);
+
+        var (_, errors) = await RunAsync(cluster, Initial, 1, "token", "revoke", "app");
+
+        errors.Should().Contain("\"app\" is revoked").And.Contain($"node 2 ({cluster[2].Address.GetLeftPart(UriPartial.Authority)})");
+        errors.Should().NotContain("node 1");
+        (await SendAsync(cluster[1], HttpMethod.Get, "/status", null, token)).Status.Should().Be(401);
+        (await SendAsync(cluster[1], HttpMethod.Delete, "/tokens/app", null, Initial)).Code.Should().Be("partly_applied", "it is a repeat");
+        await cluster.RestartAsync(cluster[2]);
+        await cluster.WaitUntilAsync("all nodes have confirmed it", async () =>
+            (await SendAsync(cluster[0], HttpMethod.Delete, "/tokens/app", null, Initial)).Code == "no_such_token"
+        );
+        (await SendAsync(cluster[2], HttpMethod.Get, "/status", null, token)).Status.Should().Be(401);
+    }
+
+    [Fact]
+    public async Task The_first_token_is_printed_but_fails_while_a_member_may_serve_anonymous_clients()
+    {
+        await using var cluster = await ProcessCluster.StartAsync();
+        await StopLastAsync(cluster);
+
+        var (output, errors) = await RunAsync(cluster, null, 1, "token", "init");
+
+        errors.Should().Contain("node 2").And.Contain("without a token").And.NotContain(output.Trim());
+        (await SendAsync(cluster[1], HttpMethod.Get, "/status", null, null)).Status.Should().Be(401);
+        (await SendAsync(cluster[1], HttpMethod.Get, "/status", null, output.Trim())).Status.Should().Be(200);
     }
 
     [Fact]
@@ -54,7 +85,7 @@ public sealed class TokenClusterTests
 
         // Revoke and create tokens while the node is down, and compact the log so that it needs a snapshot.
         cluster[2].Kill();
-        (await SendAsync(cluster[0], HttpMethod.Delete, "/tokens/before", null, Initial)).IsOk.Should().BeTrue();
+        (await SendAsync(cluster[0], HttpMethod.Delete, "/tokens/before", null, Initial)).Code.Should().Be("partly_applied");
         var after = await MakeAsync(cluster[0], Initial, """{"name":"after","role":"read"}""");
         cluster[0].Authenticate(Initial);
         cluster[1].Authenticate(Initial);
@@ -150,7 +181,7 @@ public sealed class TokenClusterTests
     {
         await using var cluster = await ProcessCluster.StartAsync();
         await Wait.ForAsync(() =>
-            cluster[0].Log.Should().Contain("the cluster has no tokens, so all users of this machine can read and write")
+            cluster[0].Log.Should().Contain("the cluster has no tokens, so only this user and root can read and write")
         );
         var reader = await SendAsync(cluster[1], HttpMethod.Post, "/tokens", """{"name":"reader","role":"read"}""", null);
         reader.Code.Should().Be("conflict", "no admin token would be left");
@@ -237,6 +268,13 @@ public sealed class TokenClusterTests
             return answers.All(a => a.Status == 401);
         });
         return cluster;
+    }
+
+    /// <summary>The other nodes cannot tell a node that is down from one that is cut off.</summary>
+    private static async Task StopLastAsync(ProcessCluster cluster)
+    {
+        await cluster[2].StopAsync();
+        await cluster.FindLeaderAsync();
     }
 
     private static Task UntilStatusAsync(ProcessCluster cluster, ProcessNode node, string? token, int status) =>

@@ -1,5 +1,6 @@
 import { Badge, Button, Group, Select, Stack, Table, TagsInput, Text, TextInput } from '@mantine/core'
 import { useState, type FormEvent } from 'react'
+import { ApiError } from '../../api/errors'
 import type { NewToken, Role, Token } from '../../api/types'
 import { ConfirmDialog } from '../../components/ConfirmDialog'
 import { EmptyState } from '../../components/EmptyState'
@@ -38,8 +39,8 @@ export default function TokensPage() {
   )
   const [doomed, setDoomed] = useState<string | null>(null)
   const revoke = async (name: string) => {
-    await connection.request(`/tokens/${encodeURIComponent(name)}`, { method: 'DELETE' })
-    reload()
+    // After `partly_applied`, the token is gone too.
+    await connection.request(`/tokens/${encodeURIComponent(name)}`, { method: 'DELETE' }).finally(reload)
   }
   const onMade = (token: NewToken) => {
     session.showNewToken(token)
@@ -102,6 +103,15 @@ export default function TokensPage() {
   )
 }
 
+/** The first token exists even if some nodes have not confirmed it, and the user would be locked out without it. */
+function keepToken(error: unknown): NewToken {
+  if (error instanceof ApiError && error.problem.token !== undefined) {
+    return { token: error.problem.token, name: 'admin', warnings: [error.message] }
+  }
+
+  throw error
+}
+
 /** Shown if the cluster has no tokens. Creates the first one. */
 function FirstToken({ onMade }: { onMade: (token: NewToken) => void }) {
   const connection = useConnection()
@@ -111,8 +121,8 @@ function FirstToken({ onMade }: { onMade: (token: NewToken) => void }) {
       <EmptyState title="This cluster has no tokens">
         <Stack gap="sm" align="center">
           <span>
-            Clients on the same machine have full access, and others cannot connect. After you create the first token, all nodes require
-            one.
+            Only clients on the same machine have access, and on Linux only those of the node&apos;s user and root. After you create the
+            first token, all nodes require one.
           </span>
           <Button onClick={() => setAsking(true)}>Create first token</Button>
         </Stack>
@@ -122,7 +132,7 @@ function FirstToken({ onMade }: { onMade: (token: NewToken) => void }) {
           title="Require tokens"
           action="Create token"
           isDangerous
-          onConfirm={async () => onMade(await connection.request<NewToken>('/tokens/init', { method: 'POST' }))}
+          onConfirm={async () => onMade(await connection.request<NewToken>('/tokens/init', { method: 'POST' }).catch(keepToken))}
           onClose={() => setAsking(false)}
         >
           <Text size="sm">
