@@ -147,12 +147,12 @@ internal static class BackupTool
         string consistency,
         Download download,
         TextWriter error,
-        bool allowsUnencrypted,
+        bool allowsPlain,
         CancellationToken cancellation
     )
     {
         using var cluster = await ClusterConnection.OpenAsync(settings, cancellation, TransferTimeout);
-        await RequireKeyAsync(cluster, download.Keys, allowsUnencrypted, cancellation);
+        await RequireKeyAsync(cluster, download.Keys, allowsPlain, cancellation);
         try
         {
             return await TransferProgress.ShowAsync(error, $"Backing up {database ?? "all databases"}", progress => cluster.SendAsync(
@@ -195,16 +195,11 @@ internal static class BackupTool
         );
 
     /// <summary>An operator who has given the nodes a key may assume that it encrypts every backup, but downloads are plain.</summary>
-    private static async Task RequireKeyAsync(
-        ClusterConnection cluster,
-        BackupKeys? keys,
-        bool allowsUnencrypted,
-        CancellationToken cancellation
-    )
+    private static async Task RequireKeyAsync(ClusterConnection cluster, BackupKeys? keys, bool allowsPlain, CancellationToken cancellation)
     {
         if (
             keys is null
-            && !allowsUnencrypted
+            && !allowsPlain
             && await cluster.SendAsync(node => cluster.Client.GetStatusAsync(node, cancellation), cancellation)
                 is { Machine.HasBackupKey: true }
         )

@@ -372,15 +372,8 @@ internal sealed class ShellCommands
         }
 
         var download = new Download(arguments[0], mayOverwrite: false, isArchive: false);
-        var done = await BackupTool.TakeAsync(
-            _session.Settings,
-            _session.Database,
-            "strong",
-            download,
-            _session.Errors,
-            allowsUnencrypted: false,
-            cancellation
-        );
+        var (settings, database) = (_session.Settings, _session.Database);
+        var done = await BackupTool.TakeAsync(settings, database, "strong", download, _session.Errors, allowsPlain: false, cancellation);
         _session.Note(done.Describe());
     }
 

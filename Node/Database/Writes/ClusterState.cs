@@ -12,7 +12,8 @@ internal sealed class ClusterState(Connection connection) : IDisposable
     /// <summary>Creates missing tables.</summary>
     public static readonly IReadOnlyList<string> Create =
     [
-        // The cluster's id, master, schema policy and protocol version, which have defaults. See LineageTable, AlarmTable and TokenTable too.
+        // The cluster's id, master, schema policy and protocol version, which have defaults.
+        // LineageTable, AlarmTable and TokenTable store rows here too.
         "CREATE TABLE IF NOT EXISTS _distdb_settings(name TEXT PRIMARY KEY, value NOT NULL) WITHOUT ROWID",
         // The members in the log's format, so that snapshots contain them.
         "CREATE TABLE IF NOT EXISTS _distdb_membership(id INTEGER PRIMARY KEY CHECK (id = 1), members BLOB NOT NULL)",

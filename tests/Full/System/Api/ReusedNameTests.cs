@@ -117,7 +117,7 @@ public sealed class ReusedNameTests
         var revoked = await (admin with { Node = stale.Address }).CreateAsync("operator", "admin");
         await cluster.ConvergeAsync();
         (await stale.StopAsync()).Should().Be(0);
-        await admin.RevokeAsync("operator");
+        (await admin.SendAsync(new(HttpMethod.Delete, "/tokens/operator"))).Code.Should().Be("partly_applied");
         await admin.CreateAsync("operator", "admin");
 
         // The others are paused, so the node certainly admits the requests before it has caught up.
