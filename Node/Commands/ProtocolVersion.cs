@@ -77,6 +77,9 @@ internal static class ProtocolVersion
 
     /// <summary>Gate: a <see cref="StatisticsUpdate"/> examines at least as many rows as the table had at its last analysis.</summary>
     public const int GrowingSamples = Release08;
+
+    /// <summary>Gate: the cluster's state contains the entry that has created a token.</summary>
+    public const int TokenEntries = Release08;
 }
 
 /// <summary>
