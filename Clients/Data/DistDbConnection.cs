@@ -123,6 +123,12 @@ public sealed class DistDbConnection : DbConnection
     /// <summary>Whether statements that use <see cref="LocalTime"/> must fail.</summary>
     internal bool RefusesLocalTime => !_settings.AcceptUtc && !LocalTime.IsUtc;
 
+    /// <summary>How often it has been closed. A reader ends when this changes.</summary>
+    internal long CloseCount { get; private set; }
+
+    /// <summary>Whether it works inside a <c>TransactionScope</c> without taking part in it, as a SQLite file does.</summary>
+    internal bool IgnoresAmbientTransaction { get; set; }
+
     /// <summary>The object from <see cref="BeginTransaction()"/>, or null. A transaction that SQL has begun has none.</summary>
     internal DistDbTransaction? Transaction { get; set; }
 
@@ -192,6 +198,7 @@ public sealed class DistDbConnection : DbConnection
             await transaction.DisposeAsync().ConfigureAwait(false);
         }
 
+        CloseCount++;
         SetState(ConnectionState.Closed);
     }
 

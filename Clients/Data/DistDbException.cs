@@ -76,4 +76,8 @@ public sealed class DistDbException : DbException
 
     /// <inheritdoc/>
     protected override DbBatchCommand? DbBatchCommand => BatchCommand;
+
+    /// <summary>Creates the error for a statement that the client does not send, because its result would differ from SQLite's.</summary>
+    internal static DistDbException Refusal(string message) =>
+        new(message, ErrorCodes.Forbidden, isTransient: false, DistDbOutcome.NotDone) { SqliteExtendedErrorCode = 1 };
 }

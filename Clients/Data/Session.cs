@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using DistDb.Data.Calls;
 using DistDb.Data.Core;
 
 namespace DistDb.Data;
@@ -17,7 +16,6 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
 
     // The open or lost transaction; after its end, the last one.
     private ServerTransaction? _transaction;
-    private long _totalChanges;
 
     /// <summary>The settings, and the state of the transaction.</summary>
     public SqlSession Sql { get; } = new(options.ForeignKeys ? SessionSettings.None : SessionSettings.WithoutForeignKeys);
@@ -33,6 +31,9 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
 
     /// <summary>The transactions that have failed with <c>busy</c> since the last commit.</summary>
     public int ConflictCount { get; set; }
+
+    /// <summary>Rises with each acknowledged commit, except that of a single statement that has changed no row.</summary>
+    public long CommitCount { get; set; }
 
     /// <summary>Whether a statement has created a temporary table, which a later one may miss.</summary>
     public bool HadTemporaryTables { get; set; }
@@ -59,17 +60,7 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
     public Task RestartAsync(CancellationToken cancellation) => _transaction!.RestartAsync(cancellation);
 
     /// <summary>Stores the counters of a response, if it has any.</summary>
-    public void Record(SessionCounters? counters) => Counters = counters is null ? Counters : counters with { TotalChanges = null };
-
-    /// <summary>Stores the counters of a successful call, and adds its changed rows to <c>total_changes()</c>.</summary>
-    public void RecordAnswer(Answer answer)
-    {
-        Record(answer.Counters);
-        _totalChanges += answer.Results.Sum(result => Math.Max(result.RowsAffected ?? 0, 0));
-    }
-
-    /// <summary>The counters for a call that begins with this statement, or that has none.</summary>
-    public SessionCounters CountersFor(StatementShape? first) => Counters.For(first, _totalChanges);
+    public void Record(SessionCounters? counters) => Counters = counters ?? Counters;
 
     /// <summary>Begins a transaction. Nothing is sent until its first statement, or <see cref="TakeWriteLockAsync"/>.</summary>
     /// <exception cref="DistDbException">A transaction is open, or <c>PRAGMA query_only</c> forbids it.</exception>
@@ -196,6 +187,7 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
         try
         {
             await _transaction!.CommitAsync(timeout, cancellation).ConfigureAwait(false);
+            CommitCount++;
             Sql.Ended();
         }
         catch (DistDbException) when (_transaction!.IsLost)
@@ -214,6 +206,12 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
         var transaction = _transaction!;
         try
         {
+            if (Sql.ExpectsForeignKeysInVain)
+            {
+                statements = statements[..1];
+                await RequireNoForeignKeysAsync(statements[0], timeout, cancellation).ConfigureAwait(false);
+            }
+
             var results = await transaction.RunAsync(statements, timeout, cancellation).ConfigureAwait(false);
             Sql.Executed(statements[0]);
             return results;
@@ -228,6 +226,33 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
         {
             Sql.Lose(isReported: true);
             throw;
+        }
+    }
+
+    /// <summary>
+    /// Refuses a write that names a table with a foreign key, its parent, or a table with a trigger. Other writes must work, because
+    /// migration tools record their progress after a script that ends with <c>PRAGMA foreign_keys = ON</c>.
+    /// </summary>
+    private async Task RequireNoForeignKeysAsync(BoundStatement statement, TimeSpan timeout, CancellationToken cancellation)
+    {
+        const string FindTables = """
+            WITH k AS (SELECT s.name, f."table" AS parent FROM sqlite_schema AS s, pragma_foreign_key_list(s.name) AS f)
+            SELECT name FROM k UNION SELECT parent FROM k UNION SELECT tbl_name FROM sqlite_schema WHERE type = 'trigger'
+            """;
+        if (!statement.ChangesRows && statement.FirstWords(2) is not ["DROP", "TABLE"])
+        {
+            return;
+        }
+
+        var tables = await _transaction!.SendAsync([new(FindTables, [])], timeout, cancellation).ConfigureAwait(false);
+        var words = statement.FirstWords(statement.Sql.Length).ToHashSet(StringComparer.OrdinalIgnoreCase);
+        if (tables[0].Rows.Find(row => words.Contains(row[0].Text)) is [var table])
+        {
+            throw DistDbException.Refusal(
+                "PRAGMA foreign_keys = OFF lasts until the end of the transaction, even after PRAGMA foreign_keys = ON, so a write to "
+                    + $"\"{table.Text}\" would be neither checked nor cascaded. The statement was not executed, and the transaction is "
+                    + "still open. Run the statement after the commit, or before the ON if it needs no foreign keys."
+            );
         }
     }
 

@@ -28,6 +28,9 @@ internal sealed class Execution
 
     public TimeSpan Timeout => _timeout;
 
+    /// <summary>The number of rows that the returned and the skipped results have changed; -1 if their statements only read.</summary>
+    public long ChangedRowCount { get; private set; } = -1;
+
     /// <summary>Called for each statement that changes or may change rows, with its index and the number of changed rows.</summary>
     public Action<int, long>? Executed { get; set; }
 
@@ -41,8 +44,9 @@ internal sealed class Execution
     /// <param name="transaction">The command's transaction.</param>
     /// <param name="statements">The statements.</param>
     /// <param name="seconds">The command timeout.</param>
-    /// <exception cref="InvalidOperationException">The connection is closed, or its open transaction is not the command's.</exception>
-    /// <exception cref="DistDbException">A statement depends on this process's time zone (<see cref="LocalTime"/>).</exception>
+    /// <exception cref="InvalidOperationException">The connection is closed, or the current transaction is not the command's.</exception>
+    /// <exception cref="DistDbException">A statement depends on this process's time zone (<see cref="LocalTime"/>), or calls
+    /// <c>total_changes()</c>.</exception>
     public static Execution Begin(
         DistDbConnection? connection,
         DistDbTransaction? transaction,
@@ -54,6 +58,22 @@ internal sealed class Execution
         if (connection.RefusesLocalTime && statements.Any(statement => LocalTime.IsUsedBy(statement.Sql, statement.Values)))
         {
             throw LocalTime.Refusal("The statement");
+        }
+
+        if (!connection.IgnoresAmbientTransaction && System.Transactions.Transaction.Current is not null)
+        {
+            throw new InvalidOperationException(
+                "DistDb cannot take part in a TransactionScope, so a rollback of the scope would not undo its writes. Nothing was sent. "
+                    + "Use BeginTransaction instead, or run the command in a scope with TransactionScopeOption.Suppress."
+            );
+        }
+
+        if (statements.Any(statement => statement.ReadsTotalChanges))
+        {
+            throw DistDbException.Refusal(
+                "total_changes() is not available, because nodes do not report the rows that triggers and foreign keys change. Nothing "
+                    + "was sent. Use changes(), or PRAGMA data_version to find out whether anything has changed."
+            );
         }
 
         connection.Transaction?.Open();
@@ -105,11 +125,7 @@ internal sealed class Execution
             throw;
         }
 
-        if (result.IsChange)
-        {
-            Executed?.Invoke(_next, result.RowsAffected ?? 0);
-        }
-
+        Count(result);
         if (_statements[_next++].Described is not null && result.Columns?.Any(name => name.Contains(':')) == true)
         {
             // SQLite numbers the repeated names of a subquery.
@@ -118,6 +134,15 @@ internal sealed class Execution
         }
 
         return result;
+    }
+
+    /// <summary>Counts the changed rows of statements that have been executed, but whose results the caller has not asked for.</summary>
+    public void SkipUnread()
+    {
+        for (; _results is not null && _next < _statements.Count; _next++)
+        {
+            Count(_results[_next]);
+        }
     }
 
     /// <summary>Returns the rows of <c>PRAGMA result_info</c> for the current result; none if its columns have no origin.</summary>
@@ -134,6 +159,15 @@ internal sealed class Execution
         {
             // A later statement of the command has dropped the table.
             return [];
+        }
+    }
+
+    private void Count(StatementResult result)
+    {
+        if (result.IsChange)
+        {
+            ChangedRowCount = Math.Max(ChangedRowCount, 0) + (result.RowsAffected ?? 0);
+            Executed?.Invoke(_next, result.RowsAffected ?? 0);
         }
     }
 
@@ -315,6 +349,10 @@ internal sealed class Execution
     {
         if (
             _session.Sql.FindWholeTransaction(statements) is not { } count
+            || (
+                !_session.Sql.WithoutForeignKeys
+                && statements.Slice(1, count).Any(each => each.Pragma is { Name: Pragma.ForeignKeys, IsOn: true })
+            )
             || await MaySkipSchemaAsync(statements.Slice(1, count), cancellation).ConfigureAwait(false)
         )
         {
@@ -365,7 +403,7 @@ internal sealed class Execution
 
         // Otherwise the cluster of a new database would depend on whether this process has already followed the connection's own.
         var route = statement.IsAboutDatabase ? new(_connection.Cluster, _connection.Database, follows: false) : Route;
-        var call = NewCall(route, kind, [statement.ForCall()], _connection.ReadOptions) with { Counters = _session.CountersFor(statement) };
+        var call = NewCall(route, kind, [statement.ForCall()], _connection.ReadOptions);
         try
         {
             var answer =
@@ -442,7 +480,8 @@ internal sealed class Execution
         }
 
         route.Ids.Release(id);
-        _session.RecordAnswer(answer);
+        _session.Record(answer.Counters);
+        _session.CommitCount += call.Kind == CallKind.Batch || answer.Results is [{ RowsAffected: > 0 }] ? 1 : 0;
 
         // After a move, the call's index belongs to another log than the answer's.
         if (answer is { IsTentative: false, Results: [{ RowsAffected: not null }, ..] } && !route.HasFollowed)

@@ -25,6 +25,7 @@ internal sealed class SqlSession(SessionSettings settings, SessionState state = 
     // The open savepoints if the first of them has begun the transaction; otherwise null, because only the node needs them.
     private SavepointStack? _savepoints;
     private bool _isTransactionWithoutForeignKeys;
+    private bool _wereForeignKeysTurnedOn;
 
     /// <summary>
     /// Whether the <c>COMMIT</c> of a lost transaction ends it, as libSQL's clients assume. Otherwise it only fails, like one that gets
@@ -53,6 +54,10 @@ internal sealed class SqlSession(SessionSettings settings, SessionState state = 
     /// <summary>Whether foreign keys are not enforced for the next statement.</summary>
     public bool WithoutForeignKeys =>
         IsAutocommit ? Settings.HasFlag(SessionSettings.WithoutForeignKeys) : _isTransactionWithoutForeignKeys;
+
+    /// <summary>Whether the transaction has turned foreign keys off and on again. They stay off, unlike in SQLite.</summary>
+    public bool ExpectsForeignKeysInVain =>
+        _wereForeignKeysTurnedOn && WithoutForeignKeys && !Settings.HasFlag(SessionSettings.WithoutForeignKeys);
 
     /// <summary>
     /// The statements that a node must execute before the next write, in the same transaction. They wait for a write, so that a transaction
@@ -185,6 +190,7 @@ internal sealed class SqlSession(SessionSettings settings, SessionState state = 
     public void Began(SessionStep.Begin begin, bool withoutForeignKeys = false)
     {
         _isTransactionWithoutForeignKeys = withoutForeignKeys || Settings.HasFlag(SessionSettings.WithoutForeignKeys);
+        _wereForeignKeysTurnedOn = false;
         (State, UnusedSetting, _pending, _savepoints) = (SessionState.InTransaction, null, [.. PreambleOf(Settings)], null);
         if (begin.Savepoint is { } name)
         {
@@ -289,6 +295,7 @@ internal sealed class SqlSession(SessionSettings settings, SessionState state = 
             // SQLite ignores this within a transaction. But migrations that send it expect that DROP TABLE deletes no rows of other tables,
             // so OFF applies to the rest of the transaction.
             _isTransactionWithoutForeignKeys |= isSet;
+            _wereForeignKeysTurnedOn = !isSet;
         }
         else
         {

@@ -8,7 +8,7 @@ internal static class ParameterValue
 {
     private const double UnixEpochJulianDay = 2440587.5;
 
-    /// <exception cref="InvalidOperationException">SQLite cannot store values of this type.</exception>
+    /// <exception cref="InvalidOperationException">SQLite cannot store the value.</exception>
     public static SqlValue Of(DistDbParameter parameter) =>
         TryConvert(parameter)
         ?? throw new InvalidOperationException(
@@ -17,6 +17,7 @@ internal static class ParameterValue
         );
 
     /// <summary>Like <see cref="Of"/>, but returns null if SQLite cannot store values of this type.</summary>
+    /// <exception cref="InvalidOperationException">The value is NaN.</exception>
     public static SqlValue? TryConvert(DistDbParameter parameter)
     {
         var type = parameter.ExplicitType;
@@ -36,6 +37,11 @@ internal static class ParameterValue
                 return SqlValue.From(unchecked((long)number));
             case Enum number:
                 return SqlValue.From(IntegerOf(number));
+            case double.NaN or float.NaN:
+                throw new InvalidOperationException(
+                    $"The value for \"{parameter.ParameterName}\" is NaN, which SQLite would store as NULL. It was not sent; pass a "
+                        + "number or DBNull.Value."
+                );
             case double number:
                 return SqlValue.From(number);
             case float number:

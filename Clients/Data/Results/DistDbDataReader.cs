@@ -23,17 +23,17 @@ public sealed class DistDbDataReader : DbDataReader
     private readonly DistDbConnection _connection;
     private readonly CommandBehavior _behavior;
     private readonly CancellationTokenSource _cancel;
+    private readonly long _closeCount;
     private StatementResult? _result;
     private SqlValue[]? _row;
     private int _position;
     private long _count;
-    private long _recordsAffected = -1;
     private bool _isClosed;
     private Dictionary<string, int>? _ordinals;
     private Type?[]? _types;
 
     private DistDbDataReader(Execution execution, DistDbConnection connection, CommandBehavior behavior, CancellationTokenSource cancel) =>
-        (_execution, _connection, _behavior, _cancel) = (execution, connection, behavior, cancel);
+        (_execution, _connection, _behavior, _cancel, _closeCount) = (execution, connection, behavior, cancel, connection.CloseCount);
 
     /// <summary>Always 0.</summary>
     public override int Depth => 0;
@@ -44,11 +44,25 @@ public sealed class DistDbDataReader : DbDataReader
     /// <inheritdoc/>
     public override bool HasRows => Open()?.Rows.Count > 0 || _count > 0;
 
-    /// <inheritdoc/>
-    public override bool IsClosed => _isClosed;
+    /// <summary>Whether the reader or its connection has been closed.</summary>
+    public override bool IsClosed => _isClosed || _connection.CloseCount != _closeCount;
 
-    /// <summary>The number of rows changed by the statements executed so far; -1 if all of them only read.</summary>
-    public override int RecordsAffected => (int)Math.Min(_recordsAffected, int.MaxValue);
+    /// <summary>
+    /// The number of rows changed by the statements up to the current result, or by all statements once the reader is closed; -1 if they
+    /// only read.
+    /// </summary>
+    public override int RecordsAffected
+    {
+        get
+        {
+            if (IsClosed)
+            {
+                _execution.SkipUnread();
+            }
+
+            return (int)Math.Min(_execution.ChangedRowCount, int.MaxValue);
+        }
+    }
 
     /// <inheritdoc/>
     public override object this[int ordinal] => GetValue(ordinal);
@@ -365,10 +379,12 @@ public sealed class DistDbDataReader : DbDataReader
             return;
         }
 
+        var closesConnection = _behavior.HasFlag(CommandBehavior.CloseConnection) && !IsClosed;
         _isClosed = true;
+        _execution.SkipUnread();
         _result?.Rest?.Dispose();
         _cancel.Dispose();
-        if (_behavior.HasFlag(CommandBehavior.CloseConnection))
+        if (closesConnection)
         {
             await _connection.CloseAsync().ConfigureAwait(false);
         }
@@ -391,11 +407,6 @@ public sealed class DistDbDataReader : DbDataReader
         (_result, _row, _position, _count, _ordinals, _types) = (null, null, 0, 0, null, null);
         while (await _execution.NextAsync(cancellation).ConfigureAwait(false) is { } result)
         {
-            if (result.IsChange)
-            {
-                _recordsAffected = Math.Max(_recordsAffected, 0) + (result.RowsAffected ?? 0);
-            }
-
             if (result.Columns is not null)
             {
                 _result = result;
@@ -461,7 +472,7 @@ public sealed class DistDbDataReader : DbDataReader
             : default;
     }
 
-    private StatementResult? Open() => _isClosed ? throw new InvalidOperationException("The reader is closed.") : _result;
+    private StatementResult? Open() => IsClosed ? throw new InvalidOperationException("The reader or its connection is closed.") : _result;
 
     private IReadOnlyList<string> Columns() => Open()?.Columns ?? throw new InvalidOperationException("The current result has no columns.");
 

@@ -75,7 +75,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
         // A schema statement shares the request of an earlier one only at the master, because the earlier one may need no master.
         var mayShareSchemaChanges = _channel is null || (_options.Schema && first.MayChangeSchema);
         var following = statements
-            .Take(first is { Control: null, ReadsTotalChanges: false } ? 1..RequestStatementsMax : 0..0)
+            .Take(first.Control is null ? 1..RequestStatementsMax : 0..0)
             .TakeWhile(next => session.Sql.MayFollow(next) && (mayShareSchemaChanges || !next.MayChangeSchema));
         return await SendAsync([first, .. following], timeout, cancellation).ConfigureAwait(false);
     }
@@ -151,7 +151,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
                     ? ContinueAsync(channel, statements, timeout, cancellation)
                     : BeginAsync(statements, timeout, cancellation)
             ).ConfigureAwait(false);
-            session.RecordAnswer(answer);
+            session.Record(answer.Counters);
             return answer.Results;
         }
         catch (DistDbException e)
@@ -175,7 +175,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
     {
         var step = new Call(CallKind.Continue, [.. statements.Select(statement => statement.ForCall())])
         {
-            Counters = session.CountersFor(statements is [var first, ..] ? first : null),
+            Counters = session.Counters,
             TimeoutMs = Cluster.ToTimeoutMs(timeout == Timeout.InfiniteTimeSpan ? null : timeout),
         };
         using var limit = new TimeLimit(timeout == Timeout.InfiniteTimeSpan ? timeout : Cluster.WithGrace(timeout), cancellation);
@@ -265,7 +265,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
                 | _options.ReadOptions,
             DurationMs = _options.Duration is { } duration ? Cluster.ToTimeoutMs(duration) : 0,
             MinIndex = minIndex,
-            Counters = session.CountersFor(statements is [var first, ..] ? first : null),
+            Counters = session.Counters,
         };
         try
         {

@@ -91,7 +91,6 @@ public sealed class ProviderTests(SharedCluster shared) : IClassFixture<SharedCl
         (await act.Should().ThrowAsync<InvalidOperationException>()).Which.Message.Should().Contain("@y").And.Contain("Nothing was sent");
         var wrong = () => ScalarAsync(connection, "SELECT @x", ("@x", new object()));
         await wrong.Should().ThrowAsync<InvalidOperationException>().WithMessage("*\"@x\" is a System.Object*");
-        (await ScalarAsync(connection, "SELECT @x", ("@x", double.NaN))).Should().Be(DBNull.Value);
     }
 
     [Fact]

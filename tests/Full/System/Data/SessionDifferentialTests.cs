@@ -86,27 +86,13 @@ public sealed class SessionDifferentialTests(SharedCluster shared) : IClassFixtu
     public Task Known_scripts_have_the_same_results_as_in_SQLite(string kind) =>
         CompareAsync(kind, $"known_{kind}", _ => _scripts.SelectMany(script => script.Split("; ")));
 
-    [Theory]
-    [MemberData(nameof(Kinds))]
-    public Task Total_changes_counts_the_rows_of_its_own_connection(string kind)
+    [Fact]
+    public Task Total_changes_counts_the_rows_of_its_own_stream()
     {
         const string Script =
             "INSERT INTO parent VALUES (1), (2); INSERT INTO parent VALUES (3), (1); INSERT INTO child VALUES (1) RETURNING parent; "
             + "CREATE TABLE extra (a); BEGIN; UPDATE child SET parent = 2; ROLLBACK; BEGIN IMMEDIATE; DELETE FROM child; COMMIT";
-        return CompareAsync(kind, $"total_{kind}", _ => Script.Split("; ").SelectMany(sql => (string[])[sql, "SELECT TOTAL_CHANGES()"]));
-    }
-
-    [Fact]
-    public async Task Total_changes_includes_the_earlier_statements_of_its_command_and_stays_out_of_writes()
-    {
-        await using var client = await SessionClient.OpenAsync("provider", shared.Cluster, "total_script");
-        const string Insert = "INSERT INTO t VALUES (1), (2)";
-        await client.ExecuteAsync("CREATE TABLE t (a)");
-
-        (await client.ExecuteAsync($"{Insert}; SELECT total_changes(); {Insert}")).Should().Be("2");
-        (await client.ExecuteAsync($"BEGIN; {Insert}; SELECT total_changes(); {Insert}; COMMIT")).Should().Be("6");
-        (await client.ExecuteAsync("INSERT INTO t VALUES (total_changes())")).Should().Contain("not available in writes");
-        (await client.ExecuteAsync("SELECT total_changes()")).Should().Be("8");
+        return CompareAsync("hrana", "total_hrana", _ => Script.Split("; ").SelectMany(sql => (string[])[sql, "SELECT TOTAL_CHANGES()"]));
     }
 
     [Theory]
