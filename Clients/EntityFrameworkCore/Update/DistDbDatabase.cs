@@ -28,41 +28,82 @@ internal sealed class DistDbDatabase(
         batchDependencies.CurrentContext.Context.Database.AutoTransactionBehavior == AutoTransactionBehavior.WhenNeeded
         && RelationalDependencies.Connection
             is { CurrentTransaction: null, DbConnection: DistDbConnection { Session.SendsWritesUnchanged: true } }
-        && RelationalDependencies.Connection is ITransactionEnlistmentManager { EnlistedTransaction: null, CurrentAmbientTransaction: null }
         && interceptors.Aggregate<IDbCommandInterceptor>() is null
         && interceptors.Aggregate<IDbTransactionInterceptor>() is null;
 
     private bool IsOffline => RelationalDependencies.Connection.DbConnection is DistDbConnection { IsOffline: true };
 
+    private long? CommitCount => (RelationalDependencies.Connection.DbConnection as DistDbConnection)?.Session.CommitCount;
+
     public override int SaveChanges(IList<IUpdateEntry> entries)
     {
-        if (CreateBatch(entries) is { } batch)
+        var commitCount = CommitCount;
+        try
         {
-            var count = RelationalDependencies.BatchExecutor.Execute([batch], RelationalDependencies.Connection);
-            if (IsSaved(batch))
+            if (CreateBatch(entries) is { } batch)
             {
-                return count;
+                var count = RelationalDependencies.BatchExecutor.Execute([batch], RelationalDependencies.Connection);
+                if (IsSaved(batch))
+                {
+                    return count;
+                }
             }
-        }
 
-        return base.SaveChanges(entries);
+            return base.SaveChanges(entries);
+        }
+        catch (Exception e) when (FollowsCommit(e, commitCount))
+        {
+            throw SavedButFailed(e, entries);
+        }
     }
 
     public override async Task<int> SaveChangesAsync(IList<IUpdateEntry> entries, CancellationToken cancellationToken = default)
     {
-        if (CreateBatch(entries) is { } batch)
+        var commitCount = CommitCount;
+        try
         {
-            var count = await RelationalDependencies
-                .BatchExecutor.ExecuteAsync([batch], RelationalDependencies.Connection, cancellationToken)
-                .ConfigureAwait(false);
-            if (IsSaved(batch))
+            if (CreateBatch(entries) is { } batch)
             {
-                return count;
+                var count = await RelationalDependencies
+                    .BatchExecutor.ExecuteAsync([batch], RelationalDependencies.Connection, cancellationToken)
+                    .ConfigureAwait(false);
+                if (IsSaved(batch))
+                {
+                    return count;
+                }
             }
-        }
 
-        return await base.SaveChangesAsync(entries, cancellationToken).ConfigureAwait(false);
+            return await base.SaveChangesAsync(entries, cancellationToken).ConfigureAwait(false);
+        }
+        catch (Exception e) when (FollowsCommit(e, commitCount))
+        {
+            throw SavedButFailed(e, entries);
+        }
     }
+
+    private static DbUpdateException SavedButFailed(Exception error, IList<IUpdateEntry> entries)
+    {
+        var cause = error is DbUpdateException { InnerException: { } inner } ? inner : error;
+        return new(
+            "All changes were saved, but an error occurred after the commit; see the inner exception. Do not save them again: load the "
+                + "entities with a new context.",
+            // A logger may use DistDb too. The execution strategy would take its transient error for ours, and save the rows twice.
+            cause is DistDbException
+                ? new InvalidOperationException(cause.Message, cause)
+                : cause,
+            [.. entries]
+        );
+    }
+
+    /// <summary>
+    /// Whether the entries were committed before an error. That is unknown if each row has its own commit, or if the database reports an
+    /// error after an interceptor may have committed a write of its own.
+    /// </summary>
+    private bool FollowsCommit(Exception error, long? commitCountBefore) =>
+        CommitCount != commitCountBefore
+        && error is not DbUpdateConcurrencyException
+        && batchDependencies.CurrentContext.Context.Database.AutoTransactionBehavior != AutoTransactionBehavior.Never
+        && (error.GetBaseException() is not DistDbException || interceptors.Aggregate<IDbCommandInterceptor>() is null);
 
     /// <summary>False if EF must use a transaction. Not on an offline connection, where it would not see the outbox.</summary>
     private bool IsSaved(SingleRequestBatch batch) => batch.IsRejected && IsOffline ? throw batch.ExplainRejection() : !batch.IsRejected;

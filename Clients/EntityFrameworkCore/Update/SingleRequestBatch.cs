@@ -98,46 +98,19 @@ internal sealed class SingleRequestBatch(
 
     protected override void Consume(RelationalDataReader reader)
     {
-        try
+        if (!IsRejected)
         {
-            if (!IsRejected)
-            {
-                base.Consume(reader);
-            }
-        }
-        catch (DbUpdateException e) when (IsChecked)
-        {
-            throw SavedButUnreadable(e);
+            base.Consume(reader);
         }
     }
 
-    protected override async Task ConsumeAsync(RelationalDataReader reader, CancellationToken cancellationToken = default)
-    {
-        try
-        {
-            if (!IsRejected)
-            {
-                // The rows are committed and the results are in memory, so it is too late to cancel.
-                await base.ConsumeAsync(reader, CancellationToken.None).ConfigureAwait(false);
-            }
-        }
-        catch (DbUpdateException e) when (IsChecked)
-        {
-            throw SavedButUnreadable(e);
-        }
-    }
+    /// <summary>The rows are committed and the results are in memory, so it is too late to cancel.</summary>
+    protected override Task ConsumeAsync(RelationalDataReader reader, CancellationToken cancellationToken = default) =>
+        IsRejected ? Task.CompletedTask : base.ConsumeAsync(reader, CancellationToken.None);
 
     /// <summary>With SQLite, a deferred foreign key fails the commit, whose exception EF does not wrap.</summary>
     protected override Exception? Refine(DistDbException error) =>
         IsChecked && error is { Code: ErrorCodes.Constraint, Statement: null } ? error : base.Refine(error);
-
-    private static DbUpdateException SavedButUnreadable(DbUpdateException error) =>
-        new(
-            "All changes were saved, but a value that the database generated cannot be stored in its entity; see the inner exception. "
-                + "Do not save them again: load the entities with a new context.",
-            error.InnerException ?? error,
-            error.Entries
-        );
 
     private static BoundStatement CreateCheck((string Condition, ResultReference Value)[] checks) =>
         new($"SELECT 1 WHERE {string.Join(" AND ", checks.Select(check => check.Condition))}", new SqlValue[checks.Length])

@@ -53,6 +53,35 @@ public sealed class FailedSaveTests(SharedNode shared) : IClassFixture<SharedNod
         }
     }
 
+    [Theory]
+    [InlineData(nameof(RelationalEventId.CommandExecuting), 2, AutoTransactionBehavior.WhenNeeded, 0)]
+    [InlineData(nameof(RelationalEventId.CommandExecuted), 1, AutoTransactionBehavior.WhenNeeded, 1)]
+    [InlineData(nameof(RelationalEventId.CommandExecuted), 2, AutoTransactionBehavior.WhenNeeded, 2)]
+    [InlineData(nameof(RelationalEventId.DataReaderDisposing), 2, AutoTransactionBehavior.WhenNeeded, 2)]
+    [InlineData(nameof(RelationalEventId.ConnectionClosed), 2, AutoTransactionBehavior.WhenNeeded, 2)]
+    [InlineData(nameof(RelationalEventId.CommandExecuted), 2, AutoTransactionBehavior.Always, 0)]
+    [InlineData(nameof(RelationalEventId.TransactionCommitted), 2, AutoTransactionBehavior.Always, 2)]
+    public async Task Failure_of_a_logger_says_whether_the_rows_were_saved(string at, int rows, AutoTransactionBehavior behavior, int saved)
+    {
+        foreach (var isAsync in (bool[])[false, true])
+        {
+            using var pair = await Data.ProviderPair.OpenAsync(shared.Cluster, $"logger_{at}_{rows}_{behavior}_{isAsync}");
+            await pair.Ours.ExecuteAsync($"{Table})");
+            var options = new DbContextOptionsBuilder<Shop>()
+                .UseDistDb(pair.Ours.ConnectionString)
+                .LogTo((id, _) => id.Name!.EndsWith($".{at}", StringComparison.Ordinal), _ => throw new IOException("The log is full."));
+            await using var shop = new Shop(options.Options);
+            shop.Database.AutoTransactionBehavior = behavior;
+            shop.Customers.AddRange(Enumerable.Range(0, rows).Select(i => new Customer { Name = $"{i}" }));
+
+            var error = await Record.ExceptionAsync(async () => _ = isAsync ? await shop.SaveChangesAsync() : shop.SaveChanges());
+
+            (await pair.Ours.ExecuteScalarAsync<int>("SELECT count(*) FROM Customers")).Should().Be(saved);
+            error!.GetBaseException().Message.Should().Be("The log is full.");
+            error.Message.StartsWith("All changes were saved", StringComparison.Ordinal).Should().Be(saved > 0, "{0}", error);
+        }
+    }
+
     [Fact]
     public async Task Failed_commit_keeps_the_transaction_until_it_is_disposed()
     {
