@@ -1,7 +1,6 @@
+using System.Reflection;
 using DistDb.Data;
 using DistDb.Data.Core;
-using DistDb.Sqlite.Files;
-using SQLitePCL;
 using static SQLitePCL.raw;
 
 namespace DistDb.Sqlite;
@@ -17,21 +16,8 @@ internal sealed class Callbacks(Func<string, List<SqlValue[]>> query, Func<strin
 {
     private const string Regexp = "regexp";
 
-    /// <summary>Whether a <c>regexp</c> has the results of EF's, in the points where applications choose differently.</summary>
-    private const string RegexpProbe = """
-        SELECT regexp('a+', 'bab') IS 1 AND regexp('bab', 'a') IS 0 AND regexp('A', 'a') IS 0 AND regexp('a b', 'ab') IS 0
-        AND regexp('^b|a.b', 'a' || char(10) || 'b') IS 0 AND regexp('^\w\d$', 'é1') IS 1
-        AND regexp('^a', ' a') IS 0 AND regexp(NULL, 'a') IS NULL AND regexp('a', NULL) IS NULL
-        """;
-
-    /// <summary>What EF Core registers and nodes have too, beside <c>regexp</c>. Querying it would delay each connection.</summary>
-    private static readonly HashSet<string> _ofEf = new(
-        "ef_add ef_avg ef_compare ef_decimal ef_divide ef_max ef_min ef_mod ef_multiply ef_negate ef_sum".Split(' '),
-        StringComparer.OrdinalIgnoreCase
-    );
-
-    /// <summary>What all versions of EF Core register. Without these, a function with one of its names is the application's own.</summary>
-    private static readonly Definition[] _signOfEf = [new("ef_add", 2), new("ef_compare", 2), new("ef_mod", 2), new("ef_negate", 1)];
+    /// <summary>More than the wrappers around a function of EF Core. It ends the search in closures that refer to each other.</summary>
+    private const int WrapperDepthMax = 10;
 
     /// <summary>The functions that SQL calls with a keyword.</summary>
     private static readonly string[] _keywords = ["like", "glob", Regexp, "match", "current_date", "current_time", "current_timestamp"];
@@ -41,7 +27,6 @@ internal sealed class Callbacks(Func<string, List<SqlValue[]>> query, Func<strin
     // Whether each hook is needed only by writes.
     private readonly Dictionary<string, bool> _hooks = [];
     private HashSet<string>? _ofNodes;
-    private Lazy<bool>? _isRegexpOfEf;
 
     /// <summary>Registers or removes a function or a collation.</summary>
     /// <param name="name">Its name.</param>
@@ -52,22 +37,14 @@ internal sealed class Callbacks(Func<string, List<SqlValue[]>> query, Func<strin
     public void Define(string name, int? arity, Delegate? callback, object? state)
     {
         var definition = new Definition(name.ToLowerInvariant(), arity);
-        if (callback is null)
+        if (callback is null || IsOfEf(callback) || IsOfEf(state))
         {
+            // Nodes have their own versions of EF Core's functions.
             _own.Remove(definition);
-        }
-        else if (_ofEf.Contains(name))
-        {
-            _own.Add(definition);
         }
         else if (definition is ("binary", null) or ("->" or "->>", not null))
         {
             throw Refusal($"its own {definition}", "It was not registered");
-        }
-        else if (definition is (Regexp, 2) && callback is delegate_function_scalar function)
-        {
-            _own.Add(definition);
-            _isRegexpOfEf = new(() => HasResultsOfEf(function, state));
         }
         else
         {
@@ -114,11 +91,10 @@ internal sealed class Callbacks(Func<string, List<SqlValue[]>> query, Func<strin
             throw Refusal($"a callback with {hook}, and this statement would call it");
         }
 
-        var isUsedByEf = Array.TrueForAll(_signOfEf, _own.Contains);
         List<Definition>? replaced = null;
-        foreach (var definition in _own.Where(definition => !(isUsedByEf && _ofEf.Contains(definition.Name))))
+        foreach (var definition in _own)
         {
-            if (definition.IsUsedBy(statement.Sql) && !(definition is (Regexp, 2) && isUsedByEf && _isRegexpOfEf is { Value: true }))
+            if (definition.IsUsedBy(statement.Sql))
             {
                 throw Refusal($"its own {definition}, and this statement uses it");
             }
@@ -156,19 +132,35 @@ internal sealed class Callbacks(Func<string, List<SqlValue[]>> query, Func<strin
                 + "or do that work outside of SQL."
         );
 
-    /// <summary>Calls the function in a local database. Nothing else shows whether an application has replaced EF's with its own.</summary>
-    private static bool HasResultsOfEf(delegate_function_scalar function, object? state)
+    /// <summary>
+    /// Whether EF Core's SQLite provider has written the code that a callback or its state wraps. The name does not show that, because an
+    /// application can replace <c>ef_add</c>. If the wrappers of Microsoft.Data.Sqlite change, statements fail instead of being wrong.
+    /// </summary>
+    private static bool IsOfEf(object? value, int depth = 0)
     {
-        _ = sqlite3_open_v2(":memory:", out var database, SQLITE_OPEN_READWRITE | LocalDatabase.Unrouted, vfs: (string?)null);
-        using (database)
+        var type = value is Delegate code ? code.Method.DeclaringType : value?.GetType();
+        var assembly = type?.Assembly.FullName ?? "";
+        if (assembly.StartsWith("Microsoft.EntityFrameworkCore.Sqlite,", StringComparison.Ordinal))
         {
-            _ = sqlite3_create_function(database, Regexp, 2, state, function);
-            var code = sqlite3_prepare_v2(database, RegexpProbe, out var probe);
-            using (probe)
-            {
-                return code == SQLITE_OK && sqlite3_step(probe) == SQLITE_ROW && sqlite3_column_int(probe, 0) == 1;
-            }
+            return value is Delegate;
         }
+
+        // The wrappers are nested types. The connection itself is not searched, because it refers to all of its functions.
+        var isWrapper =
+            type is { IsNested: true }
+            && (
+                assembly.StartsWith("Microsoft.Data.Sqlite,", StringComparison.Ordinal)
+                || assembly.StartsWith("SQLitePCLRaw.core,", StringComparison.Ordinal)
+            );
+        return isWrapper
+            && depth < WrapperDepthMax
+            && (
+                value is Delegate wrapper
+                    ? IsOfEf(wrapper.Target, depth + 1)
+                    : type!
+                        .GetFields(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic)
+                        .Any(field => IsOfEf(field.GetValue(value), depth + 1))
+            );
     }
 
     /// <param name="Name">In lower case.</param>

@@ -9,8 +9,8 @@ namespace DistDb.Sqlite;
 /// <c>UseSqlite</c>, sqlite-net, and the packages on top of them. Call it before the application opens these files, because connections
 /// that are open or pooled stay with the file. If several calls match a file, the last one counts. Thread safe.
 /// <para>
-/// The first connection imports an existing file into an empty database, renames the file to <c>app.db.before-distdb</c>, and leaves a
-/// short text in its place. It fails if the database already has other content.
+/// The first connection imports an existing file into an empty database, keeps a copy as <c>app.db.before-distdb</c>, and overwrites the
+/// file with a short text. It fails if the database already has other content.
 /// </para>
 /// </summary>
 public static class DistDbSqlite

@@ -24,7 +24,9 @@ internal sealed class OpenReaders(DistDbConnection connection, AnswerCache answe
     private ServerTransaction? _snapshot;
 
     /// <summary>Whether a reader is open. Offline connections have no snapshots, and cannot check their writes.</summary>
-    public bool HasSnapshot => _open.Exists(open => ReadsDatabase(open.Query)) && !connection.IsOffline;
+    public bool HasSnapshot => IsReading && !connection.IsOffline;
+
+    private bool IsReading => _open.Exists(open => ReadsDatabase(open.Query));
 
     private Session Session => connection.Session;
 
@@ -61,6 +63,18 @@ internal sealed class OpenReaders(DistDbConnection connection, AnswerCache answe
         {
             // The transaction has the state of the readers, because that was checked when it began.
             return Advance(send(statement, null));
+        }
+
+        if (
+            connection.IsOffline
+            && IsReading
+            && statement is { IsRead: false, Control: null or { Verb: TransactionVerb.Begin or TransactionVerb.Savepoint } }
+        )
+        {
+            throw ResultCodes.Unsupported(
+                "With Offline=true, a write next to an open reader could overwrite a commit that the reader has not seen. The statement "
+                    + "was not executed. Close the reader first, or begin a transaction before you open the reader."
+            );
         }
 
         if (!HasSnapshot)

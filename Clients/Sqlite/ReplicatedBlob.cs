@@ -32,6 +32,7 @@ internal sealed class ReplicatedBlob
         if (isWritable)
         {
             connection.RequireWritable();
+            RequireNoTrigger();
         }
 
         var value = (isWritable ? null : FindInCurrentRow()) ?? Load() ?? throw ResultCodes.SqlError($"no such rowid: {rowid}");
@@ -115,6 +116,23 @@ internal sealed class ReplicatedBlob
 
     private static DistDbException Expired() =>
         ResultCodes.SqlError("query aborted: the value of the blob was changed, or its transaction was rolled back", SQLITE_ABORT);
+
+    /// <summary>In SQLite, the write of a blob fires no trigger, but our <c>UPDATE</c> would.</summary>
+    private void RequireNoTrigger()
+    {
+        const string FindTriggers = "SELECT name, sql FROM sqlite_schema WHERE type = 'trigger' AND tbl_name = ? COLLATE NOCASE";
+        foreach (var row in Connection.Query(FindTriggers, SqlValue.From(_table)))
+        {
+            var head = new StatementShape(row[1].Text).FirstWords(row[1].Text.Length).TakeWhile(word => word != "ON").ToList();
+            if (head.Contains("UPDATE") && (!head.Contains("OF") || head.Contains(_column, StringComparer.OrdinalIgnoreCase)))
+            {
+                throw ResultCodes.Unsupported(
+                    $"DistDb writes a blob with UPDATE, which would fire the trigger \"{row[0].Text}\". The blob was not opened. Write the "
+                        + "value with your own UPDATE, or limit the trigger to other columns with UPDATE OF."
+                );
+            }
+        }
+    }
 
     private SqlValue? Load()
     {

@@ -33,6 +33,9 @@ internal sealed class ReplicatedConnection
     // The blobs with bytes that the transaction's node has not received yet.
     private readonly List<ReplicatedBlob> _unsent = [];
     private bool _hasChangedSchema;
+
+    // The result of SchemaCopy.Query in a transaction that has changed the schema; null until it is needed.
+    private StatementResult? _changedSchema;
     private long _writeCountAtBegin;
 
     // What the current transaction shows about the database: true after a change of rows, false after a DROP, otherwise null.
@@ -51,6 +54,7 @@ internal sealed class ReplicatedConnection
 
         // Otherwise a row could get another id at the commit than sqlite3_last_insert_rowid has reported.
         _connection.Session.LocksAtFirstWrite = true;
+        _connection.IgnoresAmbientTransaction = true;
         Handle = Handles.Add(this);
     }
 
@@ -75,9 +79,6 @@ internal sealed class ReplicatedConnection
     public long LastInsertRowid { get; private set; }
 
     public long Changes { get; private set; }
-
-    /// <summary>The sum of <see cref="Changes"/>. Unlike in SQLite, it lacks the rows that triggers and foreign keys change.</summary>
-    public long TotalChanges { get; private set; }
 
     /// <summary>The number of statements and blobs that may have changed what this connection reads.</summary>
     public long WriteCount { get; private set; }
@@ -205,11 +206,18 @@ internal sealed class ReplicatedConnection
         ReplicatedStatement? prepared = null;
         var code = Call(() =>
         {
-            var shape = !parsed.Shape.MayChangeSchema && _settings.HasStrictNames(parsed.Shape) ? parsed.StrictShape : parsed.Shape;
+            var isStrict = !parsed.Shape.MayChangeSchema && _settings.HasStrictNames(parsed.Shape);
+            var shape = isStrict ? parsed.StrictShape : parsed.Shape;
             if (shape is { IsRead: true, Pragma: null })
             {
                 _callbacks.Check(shape);
                 _ = _hasChangedSchema || !_file.Answers.Contains(shape.Sql) ? Describe(shape) : null;
+            }
+
+            // The known schema may be outdated, so an error must be confirmed.
+            if (isStrict && FindUnknownName(shape, refreshes: false) is not null && FindUnknownName(shape, refreshes: true) is { } error)
+            {
+                throw ResultCodes.SqlError(error);
             }
 
             prepared = new(this, parsed, shape);
@@ -260,7 +268,6 @@ internal sealed class ReplicatedConnection
 
                 var isImmediate = statement.Control is { Verb: TransactionVerb.Begin, Mode: TransactionMode.Immediate };
                 var reader = _readers.Send(isImmediate && Request.IsReadOnly ? new("BEGIN", []) : statement, SendLikeSqlite);
-                TotalChanges += Math.Max(reader.RecordsAffected, 0);
                 _hasJustBegun = verb == TransactionVerb.Begin && !_readers.HasSnapshot;
                 _hasData =
                     statement.FirstWord == "DROP" ? false
@@ -292,7 +299,7 @@ internal sealed class ReplicatedConnection
                 {
                     _descriptions.Clear();
                     _file.Answers.Clear();
-                    _hasChangedSchema = !IsAutocommit;
+                    (_hasChangedSchema, _changedSchema) = (!IsAutocommit, null);
                 }
             }
         }
@@ -383,7 +390,7 @@ internal sealed class ReplicatedConnection
     {
         try
         {
-            return reader.Read();
+            return reader.IsClosed ? throw Closed() : reader.Read();
         }
         catch (OperationCanceledException)
         {
@@ -402,6 +409,8 @@ internal sealed class ReplicatedConnection
             throw ResultCodes.ReadOnly();
         }
     }
+
+    private static DistDbException Closed() => ResultCodes.SqlError("The connection is closed.", SQLITE_MISUSE);
 
     private int Shown(int code) => UsesExtendedCodes ? code : code & 0xff;
 
@@ -449,6 +458,12 @@ internal sealed class ReplicatedConnection
         if (statement.Pragma is not { } pragma || _connection.Session.Sql.IsLost)
         {
             return null;
+        }
+
+        // SQLite ignores this in a transaction. The session would obey it, and a DELETE would leave orphans.
+        if (pragma is { Name: Pragma.ForeignKeys, Argument: not null } && !IsAutocommit)
+        {
+            return StatementResult.Nothing;
         }
 
         // Nodes ignore these, or only confirm that the database has foreign keys. Their answer is the same each time.
@@ -499,6 +514,22 @@ internal sealed class ReplicatedConnection
             )
         {
             // The execution decides about all other faults, and reports them with the application's own text.
+        }
+    }
+
+    /// <inheritdoc cref="SchemaCopy.FindUnknownName"/>
+    private string? FindUnknownName(BoundStatement statement, bool refreshes)
+    {
+        var schema = _hasChangedSchema ? _changedSchema ??= ReadSchema() : _file.Answers.Get(SchemaCopy.Query, ReadSchema, refreshes);
+        return schema.Rows is [[{ Kind: SqlValueKind.Text, Text: var text }]] ? _file.Schema.FindUnknownName(text, statement.Sql) : null;
+
+        StatementResult ReadSchema()
+        {
+            // After a read, the first write of a transaction would fail instead of waiting for the lock.
+            using var outside = _connection.Session.HasUnsentTransaction ? RemoteDatabase.Open(_database) : null;
+            return outside is null ? Fetch(new(SchemaCopy.Query, []))
+                : outside.Run(SchemaCopy.Query) is string text ? new() { Rows = { new[] { SqlValue.From(text) } } }
+                : new();
         }
     }
 
@@ -615,7 +646,7 @@ internal sealed class ReplicatedConnection
     {
         if (_connection.State != ConnectionState.Open)
         {
-            throw ResultCodes.SqlError("The connection is closed.", SQLITE_MISUSE);
+            throw Closed();
         }
 
         if (statement.Control?.Verb != TransactionVerb.Rollback)

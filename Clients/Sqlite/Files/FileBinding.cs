@@ -13,6 +13,7 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
     private readonly object _lock = new();
 
     private readonly string? _link = new FileInfo(path).LinkTarget is null ? null : path;
+    private readonly CopyGuard _guard = new(path);
     private bool _wasOpened;
 
     // The timestamp until which reads rely on the last check.
@@ -26,6 +27,9 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
 
     /// <summary>What nodes have answered to its connections.</summary>
     public AnswerCache Answers { get; } = new();
+
+    /// <inheritdoc cref="SchemaCopy"/>
+    public SchemaCopy Schema { get; } = new();
 
     /// <summary>Whether <see cref="Watch"/> has found a marker that was made for this path.</summary>
     public bool HasOwnMarker => FileRoute.PathComparer.Equals(_watch?.Found?.Path, Path);
@@ -63,8 +67,8 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
                 throw ResultCodes.FileConflict(
-                    $"{Path} cannot be replaced with a marker: {e.Message} No data was lost. The program must be able to rename and "
-                        + "create files there; in a container, mount the directory instead of the file."
+                    $"{Path} cannot be replaced with a marker: {e.Message} No data was lost. The program must be able to write that "
+                        + "file, and to create files in its directory."
                 );
             }
         }
@@ -90,7 +94,7 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
     {
         try
         {
-            _watch = Marker.Read(Path) is { } marker ? new(Path, marker) : null;
+            _watch = Marker.Read(Path) is { } marker ? Guard(marker) : null;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -120,6 +124,16 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
     /// <summary>A connection has committed a write.</summary>
     /// <inheritdoc cref="MarkerWatch.Advance" path="/param"/>
     public void Committed(bool? hasData) => _watch!.Advance(hasData);
+
+    private MarkerWatch Guard(Marker? marker)
+    {
+        if (marker is not null)
+        {
+            _guard.Renew();
+        }
+
+        return new(Path, marker);
+    }
 
     private bool IsIntact()
     {
@@ -169,7 +183,7 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
             HasForeignKeys = database.HasForeignKeys();
         }
 
-        var watch = new MarkerWatch(Path, marker);
+        var watch = Guard(marker);
         watch.Advance(hasData: state == DatabaseState.HasContent);
         Answers.Clear();
         (_watch, _wasOpened) = (watch, true);
@@ -195,13 +209,15 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
                 return placed;
             }
 
+            var marker = new Marker(database.Name, database.Servers, Path, HasData: false);
             if (HasFile)
             {
-                FileImport.Run(Path, database);
+                FileImport.Run(Path, database, marker);
+                return marker;
             }
 
             // Half a marker would count as a user's file after a crash.
-            var (marker, draft) = (new Marker(database.Name, database.Servers, Path, HasData: false), $"{Path}.distdb-draft");
+            var draft = $"{Path}.distdb-draft";
             using (var file = new FileStream(draft, FileMode.Create, FileAccess.Write, FileShare.None, 0, FileOptions.WriteThrough))
             {
                 marker.Write(file);

@@ -6,7 +6,7 @@ namespace DistDb.Sqlite.Files;
 
 /// <summary>
 /// Moves an application's file into its empty database (ADR 51). The database gets the file's digest in the same log entry as its rows, and
-/// the file is renamed only afterwards. So after a kill at any step, the next start finds an empty database, or recognizes the file. So do
+/// the file is replaced only afterwards. So after a kill at any step, the next start finds an empty database, or recognizes the file. So do
 /// another instance with the same file, and a container that brings it at each start.
 /// </summary>
 internal static class FileImport
@@ -19,10 +19,13 @@ internal static class FileImport
         WHERE user_version OR application_id OR EXISTS (SELECT 1 FROM sqlite_master)
         """;
 
-    /// <summary>Imports a file unless the database was made from it, and renames it. The caller excludes other imports of it.</summary>
+    /// <summary>
+    /// Imports a file unless the database was made from it, keeps a copy, and overwrites the file with its marker. The caller excludes
+    /// other imports of it.
+    /// </summary>
     /// <exception cref="DistDbException">It was not imported, and still has its name and its data.</exception>
     /// <exception cref="IOException">A file cannot be written or renamed.</exception>
-    public static void Run(string path, RemoteDatabase database)
+    public static void Run(string path, RemoteDatabase database, Marker marker)
     {
         try
         {
@@ -32,23 +35,25 @@ internal static class FileImport
             var isImported = file.Query(FindContent).Count > 0 && Load(file, path, database);
             database.Require(creates: true);
 
-            // The write-ahead log would not follow the file to its new name.
+            // SQLite would apply a write-ahead log to the marker.
             file.Run("PRAGMA journal_mode = DELETE");
-            if (OperatingSystem.IsWindows())
-            {
-                // Windows renames no open database, which also keeps other programs out.
-                file.Dispose();
-            }
-
             var kept = Enumerable
                 .Range(1, int.MaxValue)
                 .Select(n => $"{path}.before-distdb{(n == 1 ? "" : $"-{n}")}")
                 .First(name => !Path.Exists(name));
-            File.Move(path, kept);
+            File.Move(Copy(file, path), kept);
+
+            // An idle connection of another program holds no lock. After a rename, it would continue to read the old rows.
+            using (var original = new FileStream(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite, 0, FileOptions.WriteThrough))
+            {
+                marker.Write(original);
+                original.SetLength(original.Position);
+            }
+
             Notices.Print(
                 isImported
-                    ? $"Imported {path} into the database \"{database.Name}\". The file is now {kept}."
-                    : $"{path} is empty or was imported before, so the database \"{database.Name}\" is unchanged. The file is now {kept}."
+                    ? $"Imported {path} into the database \"{database.Name}\". A copy of the file is {kept}."
+                    : $"{path} is empty or was imported before, so the database \"{database.Name}\" is unchanged. Its copy is {kept}."
             );
         }
         catch (DistDbException e)
@@ -67,12 +72,9 @@ internal static class FileImport
     /// <returns>False if the database was already made from this file.</returns>
     private static bool Load(LocalDatabase file, string path, RemoteDatabase database)
     {
-        // Only SQLite may read the original: closing another handle of it would release the lock.
-        var copy = $"{path}.distdb-copy";
-        Delete(copy);
+        var copy = Copy(file, path);
         try
         {
-            file.CopyTo(copy);
             var digest = DigestOf(copy);
             if (database.ReadState() != DatabaseState.HasContent && TryUpload(copy, digest, database))
             {
@@ -90,6 +92,23 @@ internal static class FileImport
         finally
         {
             Delete(copy);
+        }
+    }
+
+    /// <summary>Returns the path of a new copy. Only SQLite may read the original: closing another handle would release the lock.</summary>
+    private static string Copy(LocalDatabase file, string path)
+    {
+        var copy = $"{path}.distdb-copy";
+        Delete(copy);
+        try
+        {
+            file.CopyTo(copy);
+            return copy;
+        }
+        catch (DistDbException)
+        {
+            Delete(copy);
+            throw;
         }
     }
 

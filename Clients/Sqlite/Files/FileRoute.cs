@@ -73,13 +73,12 @@ internal abstract class FileRoute
                 }
             }
 
-            if (_route.Open(request) is { } connection)
-            {
-                return connection;
-            }
-
-            Notices.Print($"{request.FullPath} is not replicated, because the name {name} already refers to {_route.Binding.Path}.");
-            return null;
+            // The first file may have been a temporary copy. Then this one is the live database, and must not stay local.
+            return _route.Open(request)
+                ?? throw new InvalidOperationException(
+                    $"{request.FullPath} was not opened, because the name {name} already refers to {_route.Binding.Path}. Give DistDb the "
+                        + "path of the file to replicate instead of its name."
+                );
         }
     }
 

@@ -1,6 +1,8 @@
 using System.Globalization;
+using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.RegularExpressions;
+using Microsoft.Win32.SafeHandles;
 
 namespace DistDb.Sqlite.Files;
 
@@ -15,13 +17,26 @@ internal sealed partial record Marker(string Database, string Servers, string Pa
     /// <summary>More than any marker has, so that a database is not read to its end.</summary>
     private const int BytesMax = 16 << 10;
 
-    /// <summary>Opens a file without keeping the application from it.</summary>
-    public static FileStream Open(string path, FileAccess access) =>
-        new(path, FileMode.Open, access, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0);
+    /// <summary>Opens a file despite its <see cref="CopyGuard"/>. On Unix, .NET's own methods would ask for a shared lock.</summary>
+    public static FileStream Open(string path, FileAccess access)
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            return new(path, FileMode.Open, access, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0);
+        }
+
+        const int NoSuchFile = 2;
+        const int ReadWrite = 2;
+        var closeOnExec = OperatingSystem.IsLinux() ? 0x80000 : 0x1000000;
+        var descriptor = OpenFile(path, (access == FileAccess.Read ? 0 : ReadWrite) | closeOnExec);
+        return descriptor >= 0 ? new(new SafeFileHandle(descriptor, ownsHandle: true), access, bufferSize: 0)
+            : Marshal.GetLastPInvokeError() == NoSuchFile ? throw new FileNotFoundException($"{path} does not exist.")
+            : throw new IOException($"{Marshal.GetLastPInvokeErrorMessage()}: {path}.");
+    }
 
     /// <summary>
     /// Locks a path against other writers of its marker, until the result is disposed or the process ends. Returns null if one has the
-    /// lock. A lock on the file itself would move away with it, and make the application's copies fail.
+    /// lock. The file itself may not exist yet, and is locked by its <see cref="CopyGuard"/>.
     /// </summary>
     /// <exception cref="IOException">The directory cannot be written.</exception>
     public static FileStream? TryLock(string path)
@@ -36,8 +51,8 @@ internal sealed partial record Marker(string Database, string Servers, string Pa
         }
     }
 
-    /// <summary>Whether an error is <c>EWOULDBLOCK</c> of Linux or macOS, or <c>ERROR_SHARING_VIOLATION</c>.</summary>
-    public static bool IsLocked(IOException error) => error.HResult is 11 or 35 or unchecked((int)0x80070020);
+    /// <summary>Whether an error is <c>EWOULDBLOCK</c> of Linux or macOS, or a sharing or lock violation of Windows.</summary>
+    public static bool IsLocked(IOException error) => error.HResult is 11 or 35 or unchecked((int)0x80070020) or unchecked((int)0x80070021);
 
     /// <summary>Reads a marker; null if there is no file, or another one.</summary>
     /// <exception cref="IOException">The file cannot be read.</exception>
@@ -57,7 +72,8 @@ internal sealed partial record Marker(string Database, string Servers, string Pa
     /// <inheritdoc cref="Read(string)"/>
     public static Marker? Read(FileStream file)
     {
-        var bytes = new byte[Math.Min(file.Length, BytesMax)];
+        // The last byte is a line break, which a CopyGuard locks on Windows.
+        var bytes = new byte[Math.Clamp(file.Length - 1, 0, BytesMax)];
         var text = Encoding.UTF8.GetString(bytes, 0, file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false));
         return
             Fields().Match(text.ReplaceLineEndings("\n"))
@@ -66,7 +82,9 @@ internal sealed partial record Marker(string Database, string Servers, string Pa
             : null;
     }
 
-    /// <summary>Overwrites a file. The values that change have a fixed length, so that needs no room on the disk.</summary>
+    /// <summary>
+    /// Overwrites a file. The values that change have a fixed length, so an update needs no room on the disk, and omits the last byte.
+    /// </summary>
     /// <exception cref="IOException">The file cannot be written.</exception>
     public void Write(FileStream file)
     {
@@ -80,9 +98,13 @@ internal sealed partial record Marker(string Database, string Servers, string Pa
             Version: {Version:D18}
 
             """;
+        var bytes = Encoding.UTF8.GetBytes(text);
         file.Position = 0;
-        file.Write(Encoding.UTF8.GetBytes(text));
+        file.Write(bytes, 0, file.Length == bytes.Length ? bytes.Length - 1 : bytes.Length);
     }
+
+    [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int OpenFile(string path, int flags);
 
     [GeneratedRegex(@"\AThis is a marker of DistDb.*\n.*\nDatabase: (.*)\nServers: (.*)\nPath: (.*)\nHas data: (.)\nVersion: ([0-9]{18})")]
     private static partial Regex Fields();

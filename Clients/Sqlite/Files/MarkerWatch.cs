@@ -3,7 +3,7 @@ namespace DistDb.Sqlite.Files;
 /// <summary>
 /// Notices that a marker was deleted or replaced while the program runs. Thread safe.
 /// <para>
-/// An application that restores its own backup copies the marker back, and <c>File.Copy</c> keeps content, time and inode. So each commit
+/// A script that restores a backup copies the marker back, and <c>cp -p</c> ignores locks and keeps content, time and inode. So each commit
 /// raises the marker's version, and a marker with a lower one is such a copy.
 /// </para>
 /// </summary>

@@ -37,6 +37,7 @@ internal sealed class RemoteDatabase : IDisposable
     public static RemoteDatabase Open(DistDbDataSource source)
     {
         var connection = source.CreateConnection();
+        connection.IgnoresAmbientTransaction = true;
         connection.Open();
         return new(connection);
     }

@@ -1,3 +1,4 @@
+using System.Transactions;
 using Dapper;
 using DistDb.Sqlite;
 using DistDb.Tests.Support;
@@ -74,6 +75,78 @@ public sealed class AsOnAFileTests(SharedCluster shared) : IClassFixture<SharedC
             """DELETE FROM t WHERE "nmae" IS NOT NULL""",
             "COMMIT",
             "SELECT group_concat(sql), (SELECT name FROM t) FROM sqlite_master"
+        );
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Misspelt_name_in_a_view_or_trigger_is_an_error_if_it_is_one_in_the_own_SQLite(bool isStrict) =>
+        Compare(
+            isStrict,
+            """CREATE VIEW good AS SELECT upper("name") FROM t""",
+            "SELECT * FROM good",
+            """CREATE VIEW bad AS SELECT name FROM t WHERE "nmae" IS NOT NULL""",
+            "SELECT * FROM bad",
+            "SELECT * FROM good",
+            "BEGIN",
+            """CREATE TRIGGER wipe AFTER UPDATE ON t BEGIN DELETE FROM t WHERE "nmae" IS NOT NULL; END""",
+            "INSERT INTO t VALUES ('bob')",
+            "UPDATE t SET name = 'eve'",
+            "COMMIT",
+            "BEGIN",
+            "UPDATE t SET name = 'eve'",
+            "DELETE FROM t WHERE name IN bad",
+            "COMMIT",
+            "DROP TRIGGER wipe",
+            "UPDATE t SET name = 'eve'",
+            "SELECT *, (SELECT group_concat(sql) FROM sqlite_master) FROM t"
+        );
+
+    [Fact]
+    public void Misspelt_name_in_an_imported_view_is_an_error_until_another_instance_corrects_it()
+    {
+        ReplicatedFile.Run(_file.PlainPath, $"""{Seed}; CREATE VIEW v AS SELECT "nmae" FROM t""");
+        File.Copy(_file.PlainPath, _file.Path);
+        foreach (var path in (string[])[_file.PlainPath, _file.Path])
+        {
+            path.Invoking(p => ReplicatedFile.Run(p, "SELECT * FROM v")).Should().Throw<SqliteException>().WithMessage("*no such column*");
+        }
+
+        using var other = new ReplicatedFile(shared.Cluster.Nodes, database: _file.Database);
+        other.Run("""DROP VIEW v; CREATE VIEW v AS SELECT "name" FROM t""");
+
+        _file.Run("SELECT * FROM v").Should().Be("ann");
+    }
+
+    [Theory]
+    [InlineData("PRAGMA foreign_keys = ON")]
+    [InlineData("PRAGMA foreign_keys")]
+    public void Foreign_keys_cannot_be_turned_off_in_a_transaction(string next) =>
+        Compare(
+            isStrict: false,
+            "CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p ON DELETE CASCADE)",
+            "INSERT INTO p VALUES (1); INSERT INTO c VALUES (1)",
+            "BEGIN",
+            "PRAGMA foreign_keys = OFF",
+            next,
+            "DELETE FROM p",
+            "INSERT INTO c VALUES (2)",
+            "COMMIT",
+            "SELECT count(*) FROM c"
+        );
+
+    [Fact]
+    public void Ambient_transaction_is_ignored() =>
+        _file.Compare(
+            (connection, log) =>
+            {
+                using (new TransactionScope())
+                {
+                    connection.Execute($"{Seed}; VACUUM INTO '{_file.Folder}/{Guid.NewGuid()}'");
+                }
+
+                log(connection.ExecuteScalar("SELECT name FROM t"));
+            }
         );
 
     [Fact]

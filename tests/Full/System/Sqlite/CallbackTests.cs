@@ -117,6 +117,63 @@ public sealed class CallbackTests : IClassFixture<SharedNode>, IDisposable
         AssertRefused(Sql, "function regexp()");
     }
 
+    [Theory]
+    [InlineData("function ef_add()", "SELECT ef_add('1', '2')")]
+    [InlineData("function ef_sum()", "SELECT ef_sum(a) FROM t")]
+    [InlineData("collation ef_decimal", "SELECT a FROM t ORDER BY a COLLATE EF_DECIMAL")]
+    public void Replaced_function_of_EF_Core_is_refused(string replaced, string sql)
+    {
+        using var context = new DbContext(new DbContextOptionsBuilder().UseSqlite(_connection).Options);
+        context.Database.GetDbConnection().Execute("UPDATE t SET a = '1'");
+        _connection.ExecuteScalar(sql);
+
+        Action replace = replaced switch
+        {
+            "function ef_add()" => () => _connection.CreateFunction("ef_add", (decimal? left, decimal? right) => left + right + 1),
+            "function ef_sum()" => () => _connection.CreateAggregate("ef_sum", 1m, (decimal sum, decimal value) => sum + value),
+            _ => () => _connection.CreateCollation("EF_DECIMAL", string.CompareOrdinal),
+        };
+        replace();
+
+        AssertRefused(sql, replaced);
+    }
+
+    [Fact]
+    public void Total_of_changes_is_refused_because_it_would_lack_the_rows_of_triggers()
+    {
+        const string Script = "CREATE TABLE u (a); CREATE TRIGGER copy AFTER INSERT ON u BEGIN INSERT INTO t (a) VALUES (1); END";
+        using var plain = ReplicatedFile.Open(_file.PlainPath);
+        plain.ExecuteScalar($"CREATE TABLE t (a); {Script}; INSERT INTO u VALUES (1); SELECT total_changes()").Should().Be(2L);
+        _connection.Execute($"{Script}; INSERT INTO u VALUES (1)");
+
+        _connection.Invoking(c => c.ExecuteScalar("SELECT total_changes()")).Should().Throw<SqliteException>().WithMessage("*changes()*");
+        _connection.Invoking(c => sqlite3_total_changes(c.Handle)).Should().Throw<NotSupportedException>();
+    }
+
+    [Theory]
+    [InlineData("UPDATE", true)]
+    [InlineData("UPDATE OF upper, \"A\"", true)]
+    [InlineData("UPDATE OF upper", false)]
+    [InlineData("INSERT", false)]
+    public void Blob_is_not_written_if_that_would_fire_a_trigger(string fired, bool isRefused)
+    {
+        using var plain = ReplicatedFile.Open(_file.PlainPath);
+        plain.Execute("CREATE TABLE t (a, upper); INSERT INTO t VALUES ('x', 'upper(')");
+        var write = (SqliteConnection connection) =>
+        {
+            connection.Execute($"CREATE TRIGGER touch AFTER {fired} ON T BEGIN UPDATE t SET upper = 'fired'; END");
+            using var blob = new SqliteBlob(connection, "t", "a", rowid: 1);
+            blob.Write("y"u8);
+        };
+        write(plain);
+        plain.ExecuteScalar("SELECT a || upper FROM t").Should().Be("yupper(");
+
+        var error = Record.Exception(() => write(_connection));
+
+        _connection.ExecuteScalar("SELECT a || upper FROM t").Should().Be(isRefused ? "xupper(" : "yupper(");
+        (error?.Message.Contains("would fire the trigger \"touch\"") ?? false).Should().Be(isRefused);
+    }
+
     [Fact]
     public void Every_function_of_EF_Core_that_nodes_have_is_accepted()
     {

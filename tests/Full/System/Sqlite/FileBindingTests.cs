@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Dapper;
 using DistDb.Data;
 using DistDb.Hosting;
@@ -81,7 +82,57 @@ public sealed class FileBindingTests(SharedCluster shared) : IClassFixture<Share
         _file.Run(Rows).Should().Be("old,new");
         (Run(Kept, Rows), Run($"{Kept}-2", Rows)).Should().Be(("old", "old"));
 
-        void BringFile() => Array.ForEach(["", suffix], each => File.Copy(_file.PlainPath + each, _file.Path + each, overwrite: true));
+        void BringFile() => Array.ForEach(["", suffix], each => CopyIgnoringLocks(_file.PlainPath + each, _file.Path + each));
+    }
+
+    [Fact]
+    public void Copy_of_the_file_fails_instead_of_containing_no_data()
+    {
+        var copy = (string path) => File.Copy(path, $"{path}.bak", overwrite: true);
+        CreateFile();
+        copy(_file.PlainPath);
+        Run($"{_file.PlainPath}.bak", Rows).Should().Be("old");
+
+        _file.Run(Insert);
+
+        _file.Path.Invoking(copy).Should().Throw<IOException>();
+        _file.Path.Invoking(File.ReadAllBytes).Should().Throw<IOException>();
+        File.Exists($"{_file.Path}.bak").Should().BeFalse();
+    }
+
+    [Fact]
+    public async Task Instance_locks_a_shared_marker_before_its_first_connection_and_after_the_other_instance_has_ended()
+    {
+        using var other = new ReplicatedFile(shared.Cluster.Nodes, database: _file.Database);
+        other.Run(Seed);
+        var (copy, path) = ($"{_file.Path}.bak", $"{_file.Folder}/shared.db");
+        Array.ForEach([_file.Path, path], each => CopyIgnoringLocks(other.Path, each));
+
+        _file.Restart();
+        FluentActions.Invoking(() => File.Copy(_file.Path, copy)).Should().Throw<IOException>();
+
+        using (File.Open(path, FileMode.Open, FileAccess.Read, FileShare.None))
+        {
+            DistDbSqlite.Replicate(path, _file.ConnectionString);
+            Run(path, $"{Insert}; {Rows}").Should().Be("old,new");
+        }
+
+        await Wait.ForAsync(() => FluentActions.Invoking(() => File.Copy(path, copy, overwrite: true)).Should().Throw<IOException>());
+    }
+
+    [Theory]
+    [InlineData(Rows)]
+    [InlineData(Insert)]
+    public void Idle_connection_of_another_program_fails_after_the_import(string sql)
+    {
+        CreateFile();
+        using var other = Node.Database.Files.PlainSqlite.Open(_file.Path);
+        other.ExecuteScalar(Rows).Should().Be("old");
+
+        _file.Run(Insert);
+
+        other.Invoking(idle => idle.ExecuteScalar(sql)).Should().Throw<SqliteException>().WithMessage("*file is not a database*");
+        (_file.Run(Rows), Run(Kept, Rows)).Should().Be(("old,new", "old"));
     }
 
     [Fact]
@@ -192,6 +243,7 @@ public sealed class FileBindingTests(SharedCluster shared) : IClassFixture<Share
             _file.Run(Rows).Should().Be("old");
         }
 
+        File.Delete(_file.Path);
         File.WriteAllText(_file.Path, "encrypted, for example");
         _file.Restart();
 
@@ -206,9 +258,9 @@ public sealed class FileBindingTests(SharedCluster shared) : IClassFixture<Share
         var (live, copy) = ($"{_file.Folder}/{name}", $"{Directory.CreateDirectory($"{_file.Folder}/export").FullName}/{name}");
         DistDbSqlite.Replicate(name, _file.ConnectionString);
         Run(live, Seed);
-        File.Copy(live, copy);
 
-        copy.Invoking(path => Run(path, "DELETE FROM t")).Should().Throw<SqliteException>().WithMessage("*file is not a database*");
+        copy.Invoking(path => Run(path, Seed)).Should().Throw<InvalidOperationException>().WithMessage($"*already refers to {live}*");
+        CopyIgnoringLocks(live, copy);
         DistDbSqlite.Replicate(name, _file.ConnectionString);
         copy.Invoking(path => Run(path, "DELETE FROM t"))
             .Should()
@@ -242,14 +294,14 @@ public sealed class FileBindingTests(SharedCluster shared) : IClassFixture<Share
     {
         CreateFile();
         using var connection = _file.Open();
-        File.Copy(_file.Path, $"{_file.Path}.bak");
+        CopyIgnoringLocks(_file.Path, $"{_file.Path}.bak");
         connection.Execute($"{Insert}; BEGIN; DELETE FROM t");
 
         Action apply = change switch
         {
             "deleted" => () => File.Delete(_file.Path),
-            "emptied" => () => File.WriteAllText(_file.Path, ""),
-            _ => () => File.Copy(change == "copied back" ? $"{_file.Path}.bak" : Kept, _file.Path, overwrite: true),
+            "emptied" => () => CopyIgnoringLocks("/dev/null", _file.Path),
+            _ => () => CopyIgnoringLocks(change == "copied back" ? $"{_file.Path}.bak" : Kept, _file.Path),
         };
         apply();
 
@@ -287,25 +339,20 @@ public sealed class FileBindingTests(SharedCluster shared) : IClassFixture<Share
     public void Copy_of_an_earlier_start_is_noticed_also_before_the_first_connection(bool opensFirst)
     {
         _file.Run(Seed);
-        File.Copy(_file.Path, _file.PlainPath);
+        CopyIgnoringLocks(_file.Path, _file.PlainPath);
         _ = opensFirst ? null : _file.Run(Insert);
         _file.Restart();
         _ = opensFirst ? _file.Run(Insert) : null;
 
-        File.Copy(_file.PlainPath, _file.Path, overwrite: true);
+        CopyIgnoringLocks(_file.PlainPath, _file.Path);
 
         RequireRefusal("*was deleted or replaced*");
     }
 
     [Fact]
-    public void Application_may_lock_its_file_and_drop_its_last_table()
+    public void Application_may_drop_its_last_table()
     {
         _file.Run(Seed);
-        using (File.Open(_file.Path, FileMode.Open, FileAccess.Read, FileShare.None))
-        {
-            _file.Run(Rows).Should().Be("old");
-        }
-
         _file.Run("DROP TABLE t");
         _file.Restart();
 
@@ -364,10 +411,18 @@ public sealed class FileBindingTests(SharedCluster shared) : IClassFixture<Share
         Run($"{_file.Folder}/copy.db", $"SELECT ({Rows}) || ' in ' || group_concat(name) FROM sqlite_master").Should().Be("old,new in t");
     }
 
+    /// <summary>Copies like a program that is not written in .NET, or like any program while the application is stopped.</summary>
+    private static void CopyIgnoringLocks(string source, string target)
+    {
+        using var copy = Process.Start("cp", ["--preserve=timestamps", source, target]);
+        copy.WaitForExit();
+        copy.ExitCode.Should().Be(0);
+    }
+
     private void CreateFile(string sql = Seed)
     {
         Run(_file.PlainPath, sql);
-        File.Copy(_file.PlainPath, _file.Path, overwrite: true);
+        CopyIgnoringLocks(_file.PlainPath, _file.Path);
     }
 
     private void RequireRefusal(string message) =>

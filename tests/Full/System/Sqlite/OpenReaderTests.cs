@@ -162,6 +162,26 @@ public sealed class OpenReaderTests(SharedCluster shared) : IClassFixture<Shared
             }
         );
 
+    [Theory]
+    [InlineData("UPDATE t SET n = 31 WHERE id = 3")]
+    [InlineData("BEGIN; UPDATE t SET n = 31 WHERE id = 3; COMMIT")]
+    public void Offline_connection_does_not_overwrite_another_commit(string write)
+    {
+        _file.Run(Seed);
+        using var offline = new ReplicatedFile([shared.Cluster.Master], "Offline=true", _file.Database);
+        using var connection = offline.Open();
+        using (connection.ExecuteReader(Rows))
+        {
+            _file.Run(Deposit);
+
+            connection.Invoking(c => c.Execute(write)).Should().Throw<SqliteException>().WithMessage("*Offline=true*Close the reader*");
+            connection.ExecuteScalar("SELECT count(*) FROM t").Should().Be(3L);
+        }
+
+        _file.Run(Sum).Should().Be(160L);
+        connection.Execute("DELETE FROM t WHERE id = 1").Should().Be(1);
+    }
+
     /// <summary>Returns the result code at once. Microsoft.Data.Sqlite would repeat a busy statement until its timeout.</summary>
     private static int Run(SqliteConnection connection, string sql) => sqlite3_exec(connection.Handle, sql);
 

@@ -65,7 +65,7 @@ internal sealed class ReplicatedFile : IDisposable
         string.Join('\n', actual.Where((line, i) => line != expected.ElementAtOrDefault(i)).Take(5))
             .Should()
             .Be(string.Join('\n', expected.Where((line, i) => line != actual.ElementAtOrDefault(i)).Take(5)));
-        File.ReadAllText(Path).Should().Contain("marker of DistDb");
+        new FileInfo(Path).Length.Should().BeInRange(1, 511, "the marker is smaller than any database");
 
         List<string> Log(string path)
         {
