@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Data.Common;
 using DistDb.Data;
 using DistDb.Data.Core;
@@ -8,32 +9,43 @@ namespace DistDb.Sqlite;
 /// <summary>Replicates the files that the <see cref="HookVariables"/> name. The startup hook calls this by its name.</summary>
 internal static class EnvironmentRoutes
 {
+    private static readonly ConcurrentDictionary<string, bool> _reported = [];
+    private static string? _reports;
+
     /// <exception cref="ArgumentException">A variable is missing or invalid.</exception>
     /// <exception cref="DistDbException">No node responded.</exception>
     public static void Install()
     {
+        // Now, because the program may change its environment.
+        _reports = Environment.GetEnvironmentVariable(HookVariables.Reports);
         var routes = Environment
             .GetEnvironmentVariables()
             .Keys.Cast<string>()
             .Where(name => name.StartsWith(HookVariables.Replicate, StringComparison.Ordinal))
             .Order(StringComparer.Ordinal)
             .DefaultIfEmpty(HookVariables.Replicate)
-            .Select(Parse)
+            .Select(variable => (Variable: variable, Route: Parse(variable)))
             .ToList();
 
         // This is asked last. With a misspelt name, the application would otherwise use its local file without a word.
         DistDbSqlite.Replicate(path =>
         {
             Notices.Print($"{path} is a local file, and NOT replicated.");
+            Report(HookVariables.LocalFile, report => File.Open(report, FileMode.Append, FileAccess.Write, FileShare.ReadWrite).Dispose());
             return null;
         });
-        routes.ForEach(DistDbSqlite.Add);
-        if (Environment.GetEnvironmentVariable(HookVariables.Pending) is { } pending && File.Exists(pending))
-        {
-            File.Delete(pending);
-        }
+        routes.ForEach(each => DistDbSqlite.Add(new ReportedRoute(each.Route, each.Variable)));
+        Report(HookVariables.PendingFile, File.Delete);
+        routes.Select(each => each.Route).OfType<FileRoute.ByPath>().ToList().ForEach(route => route.PlaceMarkerIfMissing());
+    }
 
-        routes.OfType<FileRoute.ByPath>().ToList().ForEach(route => route.PlaceMarkerIfMissing());
+    /// <summary>Changes a file of <see cref="HookVariables.Reports"/>, once in each process.</summary>
+    private static void Report(string name, Action<string> change)
+    {
+        if (_reported.TryAdd(name, true) && Directory.Exists(_reports))
+        {
+            change(Path.Combine(_reports, name));
+        }
     }
 
     private static FileRoute Parse(string variable)
@@ -64,5 +76,20 @@ internal static class EnvironmentRoutes
         }
 
         string? Take(string keyword) => keywords.TryGetValue(keyword, out var value) && keywords.Remove(keyword) ? (string)value : null;
+    }
+
+    /// <summary>Reports that the program has opened the file, which shows that its path is not misspelt.</summary>
+    private sealed class ReportedRoute(FileRoute route, string variable) : FileRoute
+    {
+        public override ReplicatedConnection? Open(OpenRequest request)
+        {
+            var connection = route.Open(request);
+            if (connection is not null)
+            {
+                Report(variable, File.Delete);
+            }
+
+            return connection;
+        }
     }
 }

@@ -6,42 +6,53 @@ using DistDb.Node.Platform;
 
 namespace DistDb.Tools.Run;
 
-/// <summary>Runs a program with the startup hook, and reports if the hook does not take effect.</summary>
+/// <summary>Runs a program with the startup hook, and stops it if the hook does not take effect.</summary>
 internal static class HookedProgram
 {
     private const string HooksVariable = "DOTNET_STARTUP_HOOKS";
 
-    /// <summary>
-    /// The hook runs before <c>Main</c>, but a script or a build may come first. So the program is not stopped after this.
-    /// </summary>
-    private static readonly TimeSpan _patience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _checkInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>Runs it to its end, with this process's terminal.</summary>
     /// <param name="start">The program and its arguments.</param>
     /// <param name="routes">The value of a <see cref="HookVariables.Replicate"/> for each file.</param>
-    /// <param name="error">Receives the warnings.</param>
-    /// <returns>Its exit code, or 128 plus the signal that has ended it. Never 0 if the hook has not taken effect.</returns>
+    /// <param name="grace">
+    /// How long a problem may last; zero for no limit. It can end by itself: a build may come first, or the program may copy a seed file to
+    /// its path before it opens it.
+    /// </param>
+    /// <returns>Its exit code, or 128 plus the signal that has ended it.</returns>
+    /// <exception cref="ToolException">The program has not replicated its files.</exception>
     /// <exception cref="IOException">The hook cannot be written.</exception>
     /// <exception cref="Win32Exception">The program cannot be started.</exception>
-    public static async Task<int> RunAsync(ProcessStartInfo start, Dictionary<string, string> routes, TextWriter error)
+    public static async Task<int> RunAsync(ProcessStartInfo start, Dictionary<string, string> routes, TimeSpan grace)
     {
         var folder = Directory.CreateTempSubdirectory("distdb-run-").FullName;
         List<PosixSignalRegistration> signals = [];
         try
         {
-            var pending = Path.Combine(folder, "pending");
-            await File.WriteAllTextAsync(pending, "");
-            SetVariables(start.Environment, routes.Values, HookFiles.ExtractForUser(fallback: folder), pending);
-            var watch = new HookWatch(pending, routes.Keys);
+            var files = routes.Keys.Index().ToDictionary(file => $"{HookVariables.Replicate}_{file.Index + 1}", file => file.Item);
+            var watch = new HookWatch(folder, files, requiresAllFiles: grace > TimeSpan.Zero);
+            SetVariables(start.Environment, HookFiles.ExtractForUser(fallback: folder), folder);
+            files.ToList().ForEach(file => start.Environment[file.Key] = routes[file.Value]);
             var child = new Lazy<Process>(() => Process.Start(start)!);
             signals = ChildProcesses.ForwardSignals(child);
             var program = child.Value;
             var exit = program.WaitForExitAsync();
-            for (string? reported = null; await Task.WhenAny(exit, Task.Delay(_patience)) != exit; )
+            var (known, since) = (default(string), 0L);
+            while (grace > TimeSpan.Zero && await Task.WhenAny(exit, Task.Delay(_checkInterval)) != exit)
             {
-                if (watch.FindProblem() is { } found && found != reported)
+                var found = watch.FindProblem();
+                (known, since) = (found, found == known ? since : Stopwatch.GetTimestamp());
+                if (found is not null && Stopwatch.GetElapsedTime(since) >= grace)
                 {
-                    await error.WriteLineAsync($"distdb: {reported = found}");
+                    // Each further write would be missing from the cluster. SQLite's files survive a kill.
+                    program.Kill(entireProcessTree: true);
+                    await exit;
+                    throw new ToolException(
+                        $"{found} The program was stopped after {grace.TotalSeconds} s, and its writes are only in its local files. If it "
+                            + "just needs longer to open its database, raise --grace.",
+                        ExitCode.Failure
+                    );
                 }
             }
 
@@ -62,22 +73,17 @@ internal static class HookedProgram
         }
     }
 
-    private static void SetVariables(IDictionary<string, string?> variables, IEnumerable<string> routes, string hook, string pending)
+    private static void SetVariables(IDictionary<string, string?> variables, string hook, string reports)
     {
         // The file .env can have the secrets of the cluster, or settings that the program reads with its own rules.
         var withheld = variables.Keys.Where(name => name.StartsWith(HookVariables.Replicate, StringComparison.Ordinal) || IsSecret(name));
         withheld.Concat(EnvironmentFile.Loaded).ToList().ForEach(name => variables.Remove(name));
-        foreach (var (index, route) in routes.Index())
-        {
-            variables[$"{HookVariables.Replicate}_{index + 1}"] = route;
-        }
-
         _ = variables.TryGetValue(HooksVariable, out var hooks);
         var others = (hooks ?? "")
             .Split(Path.PathSeparator)
             .Where(other => other != "" && Path.GetFileName(other) != Path.GetFileName(hook));
         variables[HooksVariable] = string.Join(Path.PathSeparator, others.Append(hook));
-        variables[HookVariables.Pending] = pending;
+        variables[HookVariables.Reports] = reports;
     }
 
     /// <summary>

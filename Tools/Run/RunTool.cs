@@ -44,6 +44,14 @@ internal sealed class RunTool
         HelpName = "text",
     };
 
+    private readonly Option<int> _grace = IntegerOption.Create(
+        "--grace",
+        "Stop the program if it has not loaded DistDb, or uses a local file instead of a --file, for this long; 0 never stops it",
+        "seconds",
+        byDefault: 60,
+        min: 0
+    );
+
     private readonly Option<string?> _extract = new("--extract")
     {
         Description = "Write the startup hook to this directory, print its path and exit, so that you can start programs without distdb",
@@ -58,7 +66,7 @@ internal sealed class RunTool
             """
             Run a .NET application with its SQLite files in the cluster
 
-            If the database is empty, an existing file is imported and then renamed. Signals and the exit code are forwarded.
+            If the database is empty, an existing file is imported and replaced with a marker. Signals and the exit code are forwarded.
 
             Example:
               distdb run --file app.db --database app -- dotnet App.dll
@@ -69,6 +77,7 @@ internal sealed class RunTool
             tool._files,
             tool._databases,
             tool._keywords,
+            tool._grace,
             tool._extract,
         };
         command.TreatUnmatchedTokensAsErrors = false;
@@ -92,7 +101,7 @@ internal sealed class RunTool
                         ?? throw WrongUsage($"\"{name}\" was not found, or is not executable.");
                     var routes = await CreateRoutesAsync(parsed, cancellation);
                     cancellation.ThrowIfCancellationRequested();
-                    return await HookedProgram.RunAsync(new ProcessStartInfo(path, arguments), routes, console.Error);
+                    return await HookedProgram.RunAsync(new(path, arguments), routes, TimeSpan.FromSeconds(parsed.GetValue(_grace)));
                 default:
                     throw WrongUsage("Specify either a program after --, or a directory with --extract.");
             }

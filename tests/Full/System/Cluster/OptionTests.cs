@@ -268,7 +268,7 @@ public sealed class OptionTests : IDisposable
     /// <summary>The program prints the variables that tell the startup hook how to connect.</summary>
     private async Task ShouldRunProgramAsync()
     {
-        var options = Split("run --file app.db --database hooked --keywords Consistency=strong --token-file {folder}/token");
+        var options = Split("run --file app.db --database hooked --grace 600 --keywords Consistency=strong --token-file {folder}/token");
         string[] arguments = [.. options, .. HostAndPort, "--ca", _authority.CaPath, "--", "env"];
         Note(arguments);
         using var tool = DistDbProcess.Start(_cluster.Folder, new Dictionary<string, string>(), arguments);

@@ -127,6 +127,33 @@ public sealed class RunToolTests(SharedCluster shared) : IClassFixture<SharedClu
     }
 
     [Fact]
+    public async Task Misspelt_file_is_reported_unless_the_check_is_turned_off()
+    {
+        var run = "distdb run --file ./misspelt.db --database misspelt";
+
+        (await RunAsync(ExitCode.Failure, $"{run} -- {_application} a.db '{Seed}'"))
+            .Should()
+            .Contain("a.db is a local file")
+            .And.Contain("misspelt.db. Correct --file");
+
+        await RunAsync(ExitCode.Success, $"{run} -- {_application} a.db '{Count}' misspelt.db '{Seed}'");
+        await RunAsync(ExitCode.Success, $"{run} --grace 0 -- {_application} a.db '{Count}'");
+    }
+
+    [Theory]
+    [InlineData("true", "has not loaded DistDb")]
+    [InlineData($"APP b.db \"{Seed}\"", "but not a.db")]
+    [InlineData("APP :memory: \"ATTACH 'a.db' AS a; CREATE TABLE a.t (b)\"", "a.db was modified locally")]
+    public async Task Program_that_does_not_replicate_is_ended(string command, string problem)
+    {
+        await File.WriteAllTextAsync($"{_folder}/server.sh", $"{command.Replace("APP", _application)}; timeout 120 tail -f /dev/null");
+
+        var output = await RunAsync(ExitCode.Failure, "distdb run --file a.db --database a --grace 5 -- bash server.sh");
+
+        output.Should().Contain("The program was stopped").And.Contain(problem);
+    }
+
+    [Fact]
     public async Task Name_keeps_its_path_at_a_start_that_begins_with_another_file()
     {
         var run = $"distdb run --file a.db --database named -- {_application}";
