@@ -44,7 +44,7 @@ internal static class FileImport
             File.Move(Copy(file, path), kept);
 
             // An idle connection of another program holds no lock. After a rename, it would continue to read the old rows.
-            using (var original = new FileStream(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite, 0, FileOptions.WriteThrough))
+            using (var original = Marker.Open(path, FileAccess.ReadWrite, FileOptions.WriteThrough))
             {
                 marker.Write(original);
                 original.SetLength(original.Position);

@@ -18,17 +18,18 @@ internal sealed partial record Marker(string Database, string Servers, string Pa
     private const int BytesMax = 16 << 10;
 
     /// <summary>Opens a file despite its <see cref="CopyGuard"/>. On Unix, .NET's own methods would ask for a shared lock.</summary>
-    public static FileStream Open(string path, FileAccess access)
+    public static FileStream Open(string path, FileAccess access, FileOptions options = FileOptions.None)
     {
         if (OperatingSystem.IsWindows())
         {
-            return new(path, FileMode.Open, access, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0);
+            return new(path, FileMode.Open, access, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0, options);
         }
 
         const int NoSuchFile = 2;
         const int ReadWrite = 2;
-        var closeOnExec = OperatingSystem.IsLinux() ? 0x80000 : 0x1000000;
-        var descriptor = OpenFile(path, (access == FileAccess.Read ? 0 : ReadWrite) | closeOnExec);
+        var (closeOnExec, syncData) = OperatingSystem.IsLinux() ? (0x80000, 0x1000) : (0x1000000, 0x400000);
+        var flags = closeOnExec | (access == FileAccess.Read ? 0 : ReadWrite) | (options == FileOptions.WriteThrough ? syncData : 0);
+        var descriptor = OpenFile(path, flags);
         return descriptor >= 0 ? new(new SafeFileHandle(descriptor, ownsHandle: true), access, bufferSize: 0)
             : Marshal.GetLastPInvokeError() == NoSuchFile ? throw new FileNotFoundException($"{path} does not exist.")
             : throw new IOException($"{Marshal.GetLastPInvokeErrorMessage()}: {path}.");
