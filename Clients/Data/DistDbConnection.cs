@@ -127,6 +127,12 @@ public sealed class DistDbConnection : DbConnection
     /// <summary>The options of a call that tell the node whether it may treat local time as UTC.</summary>
     internal CallOptions ZoneOptions => _settings.AcceptUtc || RunsInUtc ? CallOptions.None : CallOptions.RefusesLocalTime;
 
+    /// <summary>How often it has been closed. A reader ends when this changes.</summary>
+    internal long CloseCount { get; private set; }
+
+    /// <summary>Whether it works inside a <c>TransactionScope</c> without taking part in it, as a SQLite file does.</summary>
+    internal bool IgnoresAmbientTransaction { get; set; }
+
     /// <summary>The object from <see cref="BeginTransaction()"/>, or null. A transaction that SQL has begun has none.</summary>
     internal DistDbTransaction? Transaction { get; set; }
 
@@ -196,6 +202,7 @@ public sealed class DistDbConnection : DbConnection
             await transaction.DisposeAsync().ConfigureAwait(false);
         }
 
+        CloseCount++;
         SetState(ConnectionState.Closed);
     }
 
