@@ -1,4 +1,3 @@
-using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;

@@ -1,5 +1,4 @@
 using System.Text.RegularExpressions;
-using DistDb.Data;
 using DistDb.Data.Core;
 using DistDb.Node.Database.Recomputing;
 using DistDb.Node.Database.Statements;
