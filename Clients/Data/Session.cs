@@ -245,7 +245,12 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
         }
 
         var tables = await _transaction!.SendAsync([new(FindTables, [])], timeout, cancellation).ConfigureAwait(false);
-        var words = statement.FirstWords(statement.Sql.Length).ToHashSet(StringComparer.OrdinalIgnoreCase);
+
+        // The target precedes these keywords. After them, a table's name may be a value, as in sqlite_sequence.
+        var words = statement
+            .FirstWords(statement.Sql.Length)
+            .TakeWhile((word, i) => i < 3 || statement.FirstWord == "WITH" || word is not ("WHERE" or "VALUES" or "SET" or "SELECT"))
+            .ToHashSet(StringComparer.OrdinalIgnoreCase);
         if (tables[0].Rows.Find(row => words.Contains(row[0].Text)) is [var table])
         {
             throw DistDbException.Refusal(

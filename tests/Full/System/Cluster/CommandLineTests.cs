@@ -55,7 +55,7 @@ public sealed class CommandLineTests : IDisposable
     [InlineData("master 2 --advertise 0.0.0.0:8080", "--advertise")]
     [InlineData("master 2 --advertise 127.0.0.1:0", "--advertise")]
     [InlineData("master 2 --advertise http://127.0.0.1:8080/path", "--advertise")]
-    [InlineData("master 0 --host 0.0.0.0 --join 127.0.0.1:1", "--advertise")]
+    [InlineData("master 0 --host 0.0.0.0 --allow-http --join 127.0.0.1:1", "--advertise")]
     [InlineData("master 2 --schema-changes all", "master or forward")]
     [InlineData("master 2 --stateful-set db", "--peers")]
     [InlineData("master 2 --port 65536", "--port")]

@@ -29,6 +29,9 @@ public sealed class DocumentedCodeTests : IClassFixture<SharedCluster>, IDisposa
         _cluster = shared.Cluster;
         var (server, embedded) = (_cluster.BasePort, FreePorts.Find(3));
         _addresses = new() { ["//a:8080"] = $"//localhost:{server}", ["//b:8080"] = $"//localhost:{server + 1}" };
+
+        // A replicated name belongs to one file for the rest of the process, and other tests have an app.db too.
+        _addresses["app.db"] = "documented.db";
         for (var i = 0; i < 3; i++)
         {
             _addresses[$"//localhost:{8080 + i}"] = $"//localhost:{server + i}";
@@ -68,8 +71,8 @@ public sealed class DocumentedCodeTests : IClassFixture<SharedCluster>, IDisposa
     [Fact]
     public async Task Examples_for_existing_applications_work()
     {
-        DistDbSqlite.Replicate("app.db", Here("Servers=http://localhost:8080,http://localhost:8081;Database=app"));
-        await CreateTableAsync("app.db");
+        DistDbSqlite.Replicate(Here("app.db"), Here("Servers=http://localhost:8080,http://localhost:8081;Database=app"));
+        await CreateTableAsync(Here("app.db"));
 
         DistDbSqlite.Replicate(path =>
             Path.GetFileNameWithoutExtension(path) is var name && name.StartsWith("tenant_", StringComparison.Ordinal)
@@ -87,8 +90,8 @@ public sealed class DocumentedCodeTests : IClassFixture<SharedCluster>, IDisposa
         var builder = WebApplication.CreateBuilder();
         builder.Services.AddDistDb(options => options.Temporary = true);
         await using var app = builder.Build();
-        DistDbSqlite.Replicate("app.db", app.Services.GetRequiredService<DistDbDataSource>());
-        await CreateTableAsync("embedded/app.db");
+        DistDbSqlite.Replicate(Here("app.db"), app.Services.GetRequiredService<DistDbDataSource>());
+        await CreateTableAsync(Here("embedded/app.db"));
 
         async Task CreateTableAsync(string file)
         {

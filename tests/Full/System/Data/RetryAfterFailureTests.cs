@@ -99,7 +99,7 @@ public sealed class RetryAfterFailureTests(SharedNode shared) : IClassFixture<Sh
     /// <summary>The call after the insert rolls the transaction back on the node, and reports the loss.</summary>
     private async Task<DistDb.Data.Calls.Answer> FailAsync(Call call, Func<Uri?, Task<DistDb.Data.Calls.Answer>> send)
     {
-        if (call.Transaction is null || call.Statements is [{ Sql: Insert }])
+        if (call.Transaction is null || call.Statements is [{ Sql: Insert or SchemaCopy.Query }])
         {
             return await send(null).ConfigureAwait(false);
         }
