@@ -81,8 +81,22 @@ public sealed class TableStatisticsTests
 
         await RunAsync(cluster, Insert("t", 250_000, "i % 2, i % 4"));
         await ReadAsync(cluster, 1, "PRAGMA optimize");
-        (await ReadAsync(cluster, 1, Read)).Should().Equal("by_flag 270000 20001", "by_other 270000 20001");
+        await RequirePlanAsync(cluster, "SELECT * FROM t WHERE flag = 1 AND other = 3", "by_other");
+        (await ReadAsync(cluster, 1, Read))[0].Should().Be("by_flag 270000 100001");
         await cluster.CheckAsync();
+    }
+
+    [Scenario]
+    public async Task A_new_index_is_preferred_to_a_flag_whose_statistics_were_sampled()
+    {
+        await using var cluster = await ScenarioCluster.StartAsync(size: 1);
+        await RunAsync(cluster, "CREATE TABLE t(flag, other)", "CREATE INDEX by_flag ON t(flag)", Insert("t", 30_000, "i % 2, i % 10"));
+        await ReadAsync(cluster, 0, "PRAGMA optimize");
+
+        await RunAsync(cluster, "CREATE INDEX by_other ON t(other)");
+        await ReadAsync(cluster, 0, "PRAGMA optimize");
+
+        await RequirePlanAsync(cluster, "SELECT * FROM t WHERE flag = 1 AND other = 3", "by_other");
     }
 
     [Scenario]

@@ -10,8 +10,14 @@ namespace DistDb.Node.Database.Writes;
 /// </summary>
 internal sealed class StatisticsTable(Connection connection, WriterSchema schema)
 {
-    /// <summary>The fewest rows to examine in each index, as in <c>PRAGMA optimize</c>. The remaining rows are only counted.</summary>
-    private const int SampleMin = 2000;
+    /// <summary>
+    /// The fewest rows to examine in each index. The remaining rows are only counted. The planner can then mistake an index on a flag for
+    /// the better one only if the other index also has this many rows for one key.
+    /// </summary>
+    private const int SampleMin = 100_000;
+
+    /// <summary>The sample before <see cref="ProtocolVersion.GrowingSamples"/>, as in <c>PRAGMA optimize</c>.</summary>
+    private const int FixedSample = 2000;
 
     /// <summary>The most rows to examine in an index that has no statistics to lose. That takes a fraction of a second.</summary>
     private const int FirstSampleMax = 1_000_000;
@@ -78,8 +84,11 @@ internal sealed class StatisticsTable(Connection connection, WriterSchema schema
 
         Failure? AnalyzeOne(string name)
         {
-            var rowCount = protocol >= ProtocolVersion.GrowingSamples && Exists(connection) ? SampleOf(name) : 0;
-            connection.RunInternal($"PRAGMA analysis_limit = {Math.Clamp(rowCount, SampleMin, int.MaxValue)}");
+            var rowCount =
+                protocol < ProtocolVersion.GrowingSamples
+                    ? FixedSample
+                    : Math.Clamp(Exists(connection) ? SampleOf(name) : 0, SampleMin, int.MaxValue);
+            connection.RunInternal($"PRAGMA analysis_limit = {rowCount}");
             return connection.RunForClient($"ANALYZE main.{SqlName.Quote(name)}");
         }
     }
