@@ -8,7 +8,17 @@ namespace DistDb.Node.Database.Statements;
 /// </summary>
 internal static class ForeignCounters
 {
-    private static readonly string[] _counters = ["AUTO_INCREMENT", "IDENTITY", "SERIAL", "SMALLSERIAL", "BIGSERIAL"];
+    private static readonly string[] _counters =
+    [
+        "AUTO_INCREMENT",
+        "IDENTITY",
+        "SERIAL",
+        "SMALLSERIAL",
+        "BIGSERIAL",
+        "SERIAL2",
+        "SERIAL4",
+        "SERIAL8",
+    ];
 
     /// <summary>A name follows these words in the definition of a column.</summary>
     private static readonly string[] _beforeNames = ["CONSTRAINT", "REFERENCES", "COLLATE", "DEFAULT", "MATCH"];

@@ -93,6 +93,7 @@ public sealed class TypedSqlTests(SharedCluster shared) : IClassFixture<SharedCl
     [InlineData("create table if not exists main.students (name text, id int not null auto_increment, primary key (id))")]
     [InlineData("CREATE TABLE students (id SERIAL PRIMARY KEY)")]
     [InlineData("CREATE TABLE students (id bigserial)")]
+    [InlineData("CREATE TABLE students (id serial4 NOT NULL)")]
     [InlineData("CREATE TABLE students (id INT IDENTITY(1,1) PRIMARY KEY)")]
     [InlineData("ALTER TABLE students ADD COLUMN number SERIAL")]
     public async Task A_key_that_SQLite_would_not_generate_is_refused_where_people_type_SQL(string sql)
