@@ -206,12 +206,6 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
         var transaction = _transaction!;
         try
         {
-            if (Sql.ExpectsForeignKeysInVain)
-            {
-                statements = statements[..1];
-                await RequireNoForeignKeysAsync(statements[0], timeout, cancellation).ConfigureAwait(false);
-            }
-
             var results = await transaction.RunAsync(statements, timeout, cancellation).ConfigureAwait(false);
             Sql.Executed(statements[0]);
             return results;
@@ -226,38 +220,6 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
         {
             Sql.Lose(isReported: true);
             throw;
-        }
-    }
-
-    /// <summary>
-    /// Refuses a write that names a table with a foreign key, its parent, or a table with a trigger. Other writes must work, because
-    /// migration tools record their progress after a script that ends with <c>PRAGMA foreign_keys = ON</c>.
-    /// </summary>
-    private async Task RequireNoForeignKeysAsync(BoundStatement statement, TimeSpan timeout, CancellationToken cancellation)
-    {
-        const string FindTables = """
-            WITH k AS (SELECT s.name, f."table" AS parent FROM sqlite_schema AS s, pragma_foreign_key_list(s.name) AS f)
-            SELECT name FROM k UNION SELECT parent FROM k UNION SELECT tbl_name FROM sqlite_schema WHERE type = 'trigger'
-            """;
-        if (!statement.ChangesRows && statement.FirstWords(2) is not ["DROP", "TABLE"])
-        {
-            return;
-        }
-
-        var tables = await _transaction!.SendAsync([new(FindTables, [])], timeout, cancellation).ConfigureAwait(false);
-
-        // The target precedes these keywords. After them, a table's name may be a value, as in sqlite_sequence.
-        var words = statement
-            .FirstWords(statement.Sql.Length)
-            .TakeWhile((word, i) => i < 3 || statement.FirstWord == "WITH" || word is not ("WHERE" or "VALUES" or "SET" or "SELECT"))
-            .ToHashSet(StringComparer.OrdinalIgnoreCase);
-        if (tables[0].Rows.Find(row => words.Contains(row[0].Text)) is [var table])
-        {
-            throw DistDbException.Refusal(
-                "PRAGMA foreign_keys = OFF lasts until the end of the transaction, even after PRAGMA foreign_keys = ON, so a write to "
-                    + $"\"{table.Text}\" would be neither checked nor cascaded. The statement was not executed, and the transaction is "
-                    + "still open. Run the statement after the commit, or before the ON if it needs no foreign keys."
-            );
         }
     }
 

@@ -65,7 +65,18 @@ internal sealed class ClusterNode : IHostedService, IDisposable
 
         // Writes
         var recorder = new WriteRecorder(Authority, meter, statements, time);
-        Writes = new(Topology, Timeouts, databaseOptions.ResultBytesMax, pending, Barrier, Position, availability, recorder, logger);
+        Writes = new(
+            Topology,
+            Timeouts,
+            databaseOptions.ResultBytesMax,
+            pending,
+            Barrier,
+            Position,
+            availability,
+            Authority,
+            recorder,
+            logger
+        );
         Offline = new(replica, Writes, folder.TransferPath, options, logger);
 
         // Reads

@@ -10,6 +10,7 @@ namespace DistDb.Data.Core;
 /// <param name="state">The state at the beginning. A transaction that was open in an earlier session is lost.</param>
 internal sealed class SqlSession(SessionSettings settings, SessionState state = SessionState.Autocommit)
 {
+    private const string ForeignKeysOn = "PRAGMA foreign_keys = ON";
     private const string LegacyAlterTableOn = $"PRAGMA {Pragma.LegacyAlterTable} = ON";
     private const string DeferForeignKeysOn = $"PRAGMA {Pragma.DeferForeignKeys} = ON";
 
@@ -25,7 +26,6 @@ internal sealed class SqlSession(SessionSettings settings, SessionState state = 
     // The open savepoints if the first of them has begun the transaction; otherwise null, because only the node needs them.
     private SavepointStack? _savepoints;
     private bool _isTransactionWithoutForeignKeys;
-    private bool _wereForeignKeysTurnedOn;
 
     /// <summary>
     /// Whether the <c>COMMIT</c> of a lost transaction ends it, as libSQL's clients assume. Otherwise it only fails, like one that gets
@@ -54,10 +54,6 @@ internal sealed class SqlSession(SessionSettings settings, SessionState state = 
     /// <summary>Whether foreign keys are not enforced for the next statement.</summary>
     public bool WithoutForeignKeys =>
         IsAutocommit ? Settings.HasFlag(SessionSettings.WithoutForeignKeys) : _isTransactionWithoutForeignKeys;
-
-    /// <summary>Whether the transaction has turned foreign keys off and on again. They stay off, unlike in SQLite.</summary>
-    public bool ExpectsForeignKeysInVain =>
-        _wereForeignKeysTurnedOn && WithoutForeignKeys && !Settings.HasFlag(SessionSettings.WithoutForeignKeys);
 
     /// <summary>
     /// The statements that a node must execute before the next write, in the same transaction. They wait for a write, so that a transaction
@@ -190,7 +186,6 @@ internal sealed class SqlSession(SessionSettings settings, SessionState state = 
     public void Began(SessionStep.Begin begin, bool withoutForeignKeys = false)
     {
         _isTransactionWithoutForeignKeys = withoutForeignKeys || Settings.HasFlag(SessionSettings.WithoutForeignKeys);
-        _wereForeignKeysTurnedOn = false;
         (State, UnusedSetting, _pending, _savepoints) = (SessionState.InTransaction, null, [.. PreambleOf(Settings)], null);
         if (begin.Savepoint is { } name)
         {
@@ -295,11 +290,17 @@ internal sealed class SqlSession(SessionSettings settings, SessionState state = 
             // SQLite ignores this within a transaction. But migrations that send it expect that DROP TABLE deletes no rows of other tables,
             // so OFF applies to the rest of the transaction.
             _isTransactionWithoutForeignKeys |= isSet;
-            _wereForeignKeysTurnedOn = !isSet;
         }
         else
         {
             Settings = isSet ? Settings | setting : Settings & ~setting;
+        }
+
+        // The node refuses the writes that would need the foreign keys. If they were off before the transaction, SQLite keeps them off too.
+        if (isInTransaction && setting == SessionSettings.WithoutForeignKeys && !isSet && WithoutForeignKeys && !Settings.HasFlag(setting))
+        {
+            _pending.Remove(ForeignKeysOn);
+            _pending.Add(ForeignKeysOn);
         }
 
         // Foreign keys are enforced again only after the transaction. SQLite would forget the violations that are deferred so far.

@@ -37,8 +37,9 @@ internal static class StatementEndpoints
     {
         using var slot = gates.Requests.Enter(context);
         var access = ClientAccess.Of(context);
+        var sinceMs = access.Token is { Role: < TokenRole.Admin } token ? token.CreatedMs : 0;
         StatementsAnswer answer = new(
-            [.. activity.Statistics.List(database => authority.IdOf(database.Name) == database && access.MayUse(database.Name))],
+            [.. activity.Statistics.List(database => authority.IdOf(database.Name) == database && access.MayUse(database.Name), sinceMs)],
             []
         );
         if (!ClusterPoll.IsLocal(context))

@@ -10,7 +10,16 @@ namespace DistDb.Node.Database.Statements;
 /// <param name="foreignKeys">Whether the database enforces foreign keys.</param>
 internal sealed class TransactionSettings(Connection connection, StatementCache cache, bool foreignKeys)
 {
+    /// <summary>Returns a row if a table takes part in a foreign key, or has a trigger that may write to one that does.</summary>
+    private const string FindRelation = """
+        SELECT t.name FROM main.sqlite_master AS t, temp.pragma_foreign_key_list(t.name) AS f
+        WHERE t.type = 'table' AND t.sql LIKE '%REFERENCES%' AND ?1 COLLATE NOCASE IN (t.name, f."table")
+        UNION ALL SELECT name FROM main.sqlite_master WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE
+        LIMIT 1
+        """;
+
     private bool _areForeignKeysOff;
+    private bool _areForeignKeysExpected;
     private bool _areForeignKeysDeferred;
 
     /// <summary>The error for a deferred foreign key that is violated at the end of a transaction.</summary>
@@ -51,12 +60,14 @@ internal sealed class TransactionSettings(Connection connection, StatementCache 
         {
             case Pragma.ForeignKeys when !isOn:
                 SwitchForeignKeysOff();
+                _areForeignKeysExpected = false;
                 return null;
             case Pragma.ForeignKeys when !foreignKeys:
                 return PragmaRules.WithoutForeignKeys;
             case Pragma.ForeignKeys:
                 // Migrations end with this statement, and the rest of the transaction must not suddenly cascade. So it takes effect at the
                 // end of the transaction.
+                _areForeignKeysExpected = _areForeignKeysOff;
                 return null;
             case Pragma.LegacyAlterTable:
                 connection.UseLegacyAlterTable(isOn);
@@ -72,6 +83,24 @@ internal sealed class TransactionSettings(Connection connection, StatementCache 
                 throw new System.Diagnostics.UnreachableException(pragma.Name);
         }
     }
+
+    /// <summary>
+    /// Refuses a write that may need the foreign keys that its transaction has turned off and on again. Other writes must work, because
+    /// migration tools record their progress after a script that ends with <c>PRAGMA foreign_keys = ON</c>.
+    /// </summary>
+    public Failure? CheckForeignKeys(PreparedStatement statement) =>
+        _areForeignKeysExpected
+        && statement is { Kind: StatementKind.RowWrite } or { Summary.Operation: "DROP TABLE" }
+        && statement.Summary.Table is { } table
+        && connection.ReadTexts(FindRelation, table).Count > 0
+            ? new(
+                FailureCode.Forbidden,
+                "PRAGMA foreign_keys = OFF lasts until the end of the transaction, even after PRAGMA foreign_keys = ON, so a write to "
+                    + $"\"{table}\" would be neither checked nor cascaded. The statement was not executed. Run it after the commit, or "
+                    + "before the ON if it needs no foreign keys.",
+                SqliteErrors.Error
+            )
+            : null;
 
     public void SwitchForeignKeysOff()
     {
@@ -100,7 +129,7 @@ internal sealed class TransactionSettings(Connection connection, StatementCache 
             connection.UseLegacyAlterTable(false);
         }
 
-        _areForeignKeysOff = _areForeignKeysDeferred = IsLegacyAlterTable = false;
+        _areForeignKeysOff = _areForeignKeysExpected = _areForeignKeysDeferred = IsLegacyAlterTable = false;
     }
 
     private void EnforceForeignKeys(bool isOn)

@@ -339,7 +339,7 @@ internal sealed class StatementExecutor(
                 "The statement only reads; send it with command \"query\"."
             ),
             _ when statement.Summary.Operation == "ALTER TABLE" => AlterTableCheck.FindCapturedName(connection, statement.Sql),
-            _ => null,
+            _ => Scope.Mode == ExecutionMode.Replay ? null : _settings.CheckForeignKeys(statement),
         };
 
     /// <returns>Why the statement failed, or null.</returns>

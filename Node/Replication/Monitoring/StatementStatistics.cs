@@ -71,8 +71,12 @@ internal sealed partial class StatementStatistics(TimeProvider time, ILogger log
 
     /// <summary>The current totals.</summary>
     /// <param name="includes">Selects the databases. Some may have been dropped.</param>
-    public IEnumerable<StatementTotals> List(Func<DatabaseId, bool> includes) =>
-        _entries.Where(entry => includes(entry.Key.Database)).Select(entry => entry.Value.Read(entry.Key.Database.Name, entry.Key.Sql));
+    /// <param name="sinceMs">A name in double quotes can be a string. A statement with one is left out unless it has run since this time,
+    /// in milliseconds since 1970 UTC.</param>
+    public IEnumerable<StatementTotals> List(Func<DatabaseId, bool> includes, long sinceMs = 0) =>
+        _entries
+            .Where(entry => includes(entry.Key.Database) && (entry.Value.LastMs >= sinceMs || !entry.Key.Sql.Contains('"')))
+            .Select(entry => entry.Value.Read(entry.Key.Database.Name, entry.Key.Sql));
 
     private string Normalize(string sql)
     {
@@ -92,7 +96,10 @@ internal sealed partial class StatementStatistics(TimeProvider time, ILogger log
             return;
         }
 
-        (_entries.TryGetValue((database, sql), out var entry) ? entry : Create(database, sql)).Add(call);
+        (_entries.TryGetValue((database, sql), out var entry) ? entry : Create(database, sql)).Add(
+            call,
+            time.GetUtcNow().ToUnixTimeMilliseconds()
+        );
         if (
             call.Time >= _slow
             && Interlocked.Read(ref _loggedAt) is var last
@@ -141,8 +148,12 @@ internal sealed partial class StatementStatistics(TimeProvider time, ILogger log
 
         public long Ticks { get; private set; }
 
-        public void Add(StatementCall call)
+        /// <summary>The time of the last call, in milliseconds since 1970 UTC.</summary>
+        public long LastMs { get; private set; }
+
+        public void Add(StatementCall call, long nowMs)
         {
+            LastMs = nowMs;
             var bucket = StatementTotals.BucketOf(call.Time);
             lock (_lock)
             {

@@ -56,6 +56,10 @@ internal sealed class Authority(AppliedState applied, DatabaseSet databases, Tim
         ?? CheckCreation(database, asOf)
         ?? CheckAlarm(database);
 
+    /// <summary>Whether a caller may see the stored results of an entry; see <see cref="StoredToken.MaySee"/>.</summary>
+    public bool MaySee(Caller caller, long index) =>
+        caller.TokenId is not { } id || applied.Rules.Tokens?.FindById(id)?.MaySee(index, timeMs: long.MaxValue) == true;
+
     /// <summary>Why a database refuses writes and strong reads (ADR 9), or null.</summary>
     public Failure? CheckAlarm(string database) => applied.Rules.Alarms.ContainsKey(database) ? Alarm.RefusalOf(database) : null;
 

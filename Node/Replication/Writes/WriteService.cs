@@ -16,6 +16,7 @@ internal sealed class WriteService(
     ReadBarrier barrier,
     ReplicaPosition position,
     NodeAvailability availability,
+    Authority authority,
     WriteRecorder recorder,
     ILogger logger
 )
@@ -118,6 +119,16 @@ internal sealed class WriteService(
                     )
                 );
             }
+        }
+
+        if (
+            result is WriteResult.Done { IsDuplicate: true } earlier
+            && earlier.Results.Any(one => one.Rows is { Rows.Count: > 0 })
+            && !authority.MaySee(write.Caller, earlier.Index.Value)
+        )
+        {
+            // A client that guesses the id of another token's write would get rows that were deleted before its own token was created.
+            result = earlier with { Results = [] };
         }
 
         if (result is WriteResult.NotDone { Failure.Code: FailureCode.NotMaster } && topology.Master == topology.Self)

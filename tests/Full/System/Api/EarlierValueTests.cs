@@ -27,6 +27,24 @@ public sealed class EarlierValueTests(EndedTokenTests.Fixture fixture) : IClassF
     }
 
     [Fact]
+    public async Task Stored_results_and_totals_of_statements_have_no_value_from_before_the_token()
+    {
+        const string Delete = "DELETE FROM repeated RETURNING a";
+        var old = await Admin.CreateAsync("early-writer", "write");
+        await Admin.RunAsync("CREATE TABLE repeated(a)");
+        await old.PostAsync("/query", """{"database":"shop","query":"INSERT INTO repeated VALUES (\"forgotten\")"}""");
+        (await old.RunAsync(Delete, more: ""","id":"job-1" """)).Text.Should().Contain("forgotten");
+        var late = await Admin.CreateAsync("late-writer", "write");
+
+        var repeated = await late.PostAsync("/query", $$"""{"database":"shop","query":"{{Delete}}","id":"job-1"}""");
+
+        repeated.Code.Should().Be("result_gone");
+        (await late.GetAsync("/statements")).Text.Should().NotContain("forgotten").And.Contain(Delete);
+        (await old.RunAsync(Delete, more: ""","id":"job-1" """)).Text.Should().Contain("forgotten");
+        (await old.GetAsync("/statements")).Text.Should().Contain("forgotten");
+    }
+
+    [Fact]
     public async Task A_feed_continues_with_a_new_token_if_it_has_missed_no_change_of_its_tables()
     {
         await Admin.RunAsync("CREATE TABLE followed(a)");

@@ -139,6 +139,25 @@ public sealed class TypedSqlTests(SharedCluster shared) : IClassFixture<SharedCl
         (await ImportAsync("dump.sql")).ExitCode.Should().Be(Success);
     }
 
+    [Fact]
+    public async Task Foreign_keys_that_are_turned_on_again_in_a_transaction_leave_no_orphans()
+    {
+        await DoAsync("CREATE TABLE owners (id INTEGER PRIMARY KEY)");
+        await DoAsync("CREATE TABLE pets (owner REFERENCES owners ON DELETE CASCADE)");
+        await DoAsync("INSERT INTO owners VALUES (1)");
+        await DoAsync("INSERT INTO pets VALUES (1)");
+        string[] script = ["PRAGMA foreign_keys = OFF", "PRAGMA foreign_keys = ON", "DELETE FROM owners"];
+        var statements = script.Select(query => new { query });
+        var requests = script.Prepend("BEGIN").Append("COMMIT").Select(sql => new { type = "execute", stmt = new { sql } });
+
+        foreach (var (path, body) in ((string, object)[])[("/query", new { transaction = statements }), ("/v2/pipeline", new { requests })])
+        {
+            (await SendAsync(Cluster[1], path, body, zone: null)).Text.Should().Contain("neither checked nor cascaded", path);
+        }
+
+        (await Cluster.Master.QueryAsync("SELECT count(*) FROM owners JOIN pets")).Rows.Should().Be("[[1]]");
+    }
+
     private static Task<Answer> SendAsync(ProcessNode node, string path, object body, string? zone)
     {
         var request = new HttpRequestMessage(HttpMethod.Post, path) { Content = new StringContent(JsonSerializer.Serialize(body)) };

@@ -99,7 +99,7 @@ public sealed class RetryAfterFailureTests(SharedNode shared) : IClassFixture<Sh
     /// <summary>The call after the insert rolls the transaction back on the node, and reports the loss.</summary>
     private async Task<DistDb.Data.Calls.Answer> FailAsync(Call call, Func<Uri?, Task<DistDb.Data.Calls.Answer>> send)
     {
-        if (call.Transaction is null || call.Statements is [{ Sql: Insert or SchemaCopy.Query }])
+        if (call.Transaction is null || call.Statements is [{ Sql: Insert }] || ReadsSchema(call))
         {
             return await send(null).ConfigureAwait(false);
         }
@@ -110,6 +110,9 @@ public sealed class RetryAfterFailureTests(SharedNode shared) : IClassFixture<Sh
             new("transaction_lost", 409, "lost on purpose") { TransactionState = "rolled_back" }
         );
     }
+
+    /// <summary>The bridge reads the schema before the first statement that follows a schema change.</summary>
+    private static bool ReadsSchema(Call call) => call.Statements is [var only] && only.Sql.Contains("sqlite_");
 
     private static Library Open(string name, DbConnection connection)
     {
