@@ -2,6 +2,7 @@ using DistDb.Master;
 using DistDb.Node.Api;
 using DistDb.Node.Api.Admin;
 using DistDb.Node.Api.Calls;
+using DistDb.Node.Api.Csv;
 using DistDb.Node.Api.Hrana;
 using DistDb.Node.Api.Monitoring;
 using DistDb.Node.Api.Pipeline;
@@ -160,6 +161,8 @@ internal static class NodeServices
         services.AddSingleton(settings.Replication.Transactions);
         services.AddSingleton<HranaBackend>();
         services.AddSingleton<BackupEndpoints>();
+        services.AddSingleton(settings.Http);
+        services.AddSingleton<ImportEndpoint>();
         services.AddSingleton<StreamStore>();
         services.AddSingleton<NodeProxy>();
         services.AddSingleton<ClusterPoll>();

@@ -3,6 +3,7 @@ using DistDb.Node.Api;
 using DistDb.Node.Api.Admin;
 using DistDb.Node.Api.Calls;
 using DistDb.Node.Api.Changes;
+using DistDb.Node.Api.Csv;
 using DistDb.Node.Api.Hrana;
 using DistDb.Node.Api.Monitoring;
 using DistDb.Node.Api.Pipeline;
@@ -82,6 +83,7 @@ internal static class WebServer
         DatabasesEndpoint.Map(app);
         SavedQueryEndpoints.Map(app);
         BackupEndpoints.Map(app);
+        ImportEndpoint.Map(app);
         MoveEndpoints.Map(app);
         OpenApiEndpoint.Map(app);
         TokenEndpoints.Map(app);

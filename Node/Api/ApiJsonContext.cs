@@ -2,6 +2,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Admin;
+using DistDb.Node.Api.Csv;
 using DistDb.Node.Api.Monitoring;
 using DistDb.Node.Api.Query;
 using DistDb.Node.Api.Status;
@@ -18,6 +19,8 @@ namespace DistDb.Node.Api;
 [JsonSerializable(typeof(StatementsAnswer))]
 [JsonSerializable(typeof(PlanRequest))]
 [JsonSerializable(typeof(PlanAnswer))]
+[JsonSerializable(typeof(ImportAnswer))]
+[JsonSerializable(typeof(ImportProgress))]
 [JsonSerializable(typeof(LogLevelRequest))]
 [JsonSerializable(typeof(LogLevelAnswer))]
 [JsonSerializable(typeof(PromoteRequest))]

@@ -76,7 +76,7 @@ internal sealed class ArchiveReplay : IDisposable
         CountedFile.Copy(backupPath, path);
         using (var connection = PlainSqlite.Open(path))
         {
-            DatabaseFile.DropInternals(connection, keepsKeys: true);
+            DatabaseFile.DropInternals(connection, isBackup: true);
         }
 
         var replay = new ArchiveReplay(backup, timeline, path, staging, extensions);

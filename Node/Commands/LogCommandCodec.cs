@@ -56,9 +56,10 @@ namespace DistDb.Node.Commands;
 /// arrival    id: 16 bytes, source: 16 bytes, tokens, count, count x operation 11
 /// tokens     count, count x (operation 5, time: signed)
 /// optional   has value: bool, [text]
-/// statement  sql: text, flags: byte (1 named parameters, 2 counters, 4 expected rows, 8 references, 16 expected keys, 32 changed rows),
-///            [counters], [expected rows: signed], [keys], [changed rows: signed],
+/// statement  sql: text, flags: byte (1 named parameters, 2 counters, 4 expected rows, 8 references, 16 expected keys, 32 changed rows,
+///            64 import), [counters], [expected rows: signed], [keys], [changed rows: signed], [import],
 ///            [count, count x reference], count, count x ([name: text] value)
+/// import     ImportStep: byte, attempt: 16 bytes, request: 16 bytes, number: signed, columns: signed, batch rows: signed
 /// keys       rowid: value, count, count x value
 /// reference  parameter: signed, statement: signed, column: signed, column name: optional text
 /// counters   flags: byte (1 rowid, 2 changes), [rowid: signed], [changes: signed]
@@ -116,6 +117,7 @@ internal static class LogCommandCodec
     private const byte FormReferences = 8;
     private const byte FormExpectedKeys = 16;
     private const byte FormChangedRows = 32;
+    private const byte FormImport = 64;
 
     public static byte[] Encode(LogCommand command)
     {
@@ -315,6 +317,7 @@ internal static class LogCommandCodec
                 | (statement.References.Count == 0 ? 0 : FormReferences)
                 | (statement.ExpectedKeys is null ? 0 : FormExpectedKeys)
                 | (statement.ChangedRowsMin == 0 ? 0 : FormChangedRows)
+                | (statement.Import is null ? 0 : FormImport)
             )
         );
         if (statement.Counters is { } counters)
@@ -337,6 +340,7 @@ internal static class LogCommandCodec
             writer.WriteSigned(statement.ChangedRowsMin);
         }
 
+        statement.Import?.Write(writer);
         if (statement.References.Count > 0)
         {
             writer.WriteUnsigned((ulong)statement.References.Count);
@@ -933,19 +937,21 @@ internal static class LogCommandCodec
         long? expectedRows = (form & FormExpectedRows) != 0 ? reader.ReadSigned() : null;
         var expectedKeys = (form & FormExpectedKeys) != 0 ? ReadKeys(ref reader) : null;
         var changedRowsMin = (form & FormChangedRows) != 0 ? reader.ReadSigned() : 0;
+        var import = (form & FormImport) != 0 ? ImportPart.Read(ref reader) : null;
         var references = (form & FormReferences) != 0 ? new ParameterReference[reader.ReadCount()] : [];
         for (var i = 0; i < references.Length; i++)
         {
             references[i] = new(reader.ReadInt32(), reader.ReadInt32(), reader.ReadInt32(), reader.ReadOptionalText());
         }
 
-        const int Optional = FormCounters | FormExpectedRows | FormReferences | FormExpectedKeys | FormChangedRows;
+        const int Optional = FormCounters | FormExpectedRows | FormReferences | FormExpectedKeys | FormChangedRows | FormImport;
         return new(sql, skipsParameters ? SkipParameters(ref reader, form & ~Optional) : ReadParameters(ref reader, form & ~Optional))
         {
             Counters = counters,
             ExpectedRows = expectedRows,
             ExpectedKeys = expectedKeys,
             ChangedRowsMin = changedRowsMin,
+            Import = import,
             References = references,
         };
     }

@@ -80,6 +80,9 @@ internal static class ProtocolVersion
 
     /// <summary>Gate: the cluster's state contains the entry that has created a token.</summary>
     public const int TokenEntries = Release08;
+
+    /// <summary>Gate: a statement can have an <see cref="ImportPart"/>.</summary>
+    public const int Imports = Release08;
 }
 
 /// <summary>

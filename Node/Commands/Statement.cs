@@ -27,6 +27,9 @@ internal sealed record Statement(string Sql, StatementParameters Parameters)
     /// <summary>The parameters whose values come from earlier results. In <see cref="Parameters"/>, they are NULL.</summary>
     public IReadOnlyList<ParameterReference> References { get; init; } = [];
 
+    /// <summary>Its step in an import of rows; null for an ordinary statement.</summary>
+    public ImportPart? Import { get; init; }
+
     /// <summary>The statement without the expectations that an outbox has added.</summary>
     public Statement WithoutTentativeResult() => this with { ExpectedKeys = null, ChangedRowsMin = 0 };
 

@@ -22,6 +22,15 @@ internal static class InternalSchema
             results BLOB NOT NULL) WITHOUT ROWID
         """;
 
+    /// <summary>The table with the rows of unfinished imports; see <see cref="Writes.StagedRows"/>.</summary>
+    public const string Pieces = Prefix + "pieces";
+
+    /// <summary>
+    /// Creates that table. Only the first import does so, because most databases never need it, and nodes of the previous release would
+    /// take it for damage.
+    /// </summary>
+    public const string CreatePieces = $"CREATE TABLE {Pieces}(attempt BLOB, request BLOB, number INTEGER, time_ms INTEGER, rows BLOB)";
+
     /// <summary>Creates missing tables.</summary>
     public static readonly IReadOnlyList<string> Create =
     [
@@ -86,7 +95,7 @@ internal static class InternalSchema
         try
         {
             HashSet<string> found = [];
-            using (var list = connection.CreateInternal("SELECT name, tbl_name, sql FROM sqlite_master WHERE sql IS NOT NULL"))
+            using (var list = connection.CreateInternal($"SELECT name, tbl_name, sql FROM sqlite_master WHERE sql <> '{CreatePieces}'"))
             {
                 while (list.Step())
                 {
@@ -132,7 +141,8 @@ internal static class InternalSchema
     /// </summary>
     public static readonly string FindIntruder = $"""
         SELECT 1 WHERE
-            (SELECT count(*) FROM sqlite_master WHERE substr(name, 1, 8) = '{Prefix}' COLLATE NOCASE) <> {Create.Count(sql =>
+            (SELECT count(*) FROM sqlite_master WHERE substr(name, 1, 8) = '{Prefix}' COLLATE NOCASE AND sql IS NOT '{CreatePieces}')
+            <> {Create.Count(sql =>
             sql.StartsWith("CREATE ", StringComparison.Ordinal)
         )}
         """;

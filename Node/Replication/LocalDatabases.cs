@@ -22,6 +22,9 @@ internal sealed class LocalDatabases(DatabaseSet databases, AppliedState applied
     /// <summary>The version of the SQLite that executes the log, such as <c>3.53.4</c>.</summary>
     public string SqliteVersion => databases.Library.Version;
 
+    /// <inheritdoc cref="DatabaseOptions.DatabaseBytesMax"/>
+    public long DatabaseBytesMax => databases.Options.DatabaseBytesMax;
+
     /// <inheritdoc cref="DatabaseSet.Extensions"/>
     public SqliteExtensions Extensions => databases.Extensions;
 

@@ -18,13 +18,8 @@ internal sealed record BackupResult(string File, long Bytes, long Index)
         string.Create(CultureInfo.InvariantCulture, $"Saved {File} ({ByteSize.Describe(Bytes)}, verified), as of log entry {Index}.");
 }
 
-/// <summary>The result of an import into a table.</summary>
-/// <param name="Rows">Number of imported rows.</param>
-internal sealed record ImportResult(long Rows);
-
 /// <summary>JSON output of the backup, restore and import tools.</summary>
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.SnakeCaseLower)]
 [JsonSerializable(typeof(BackupResult))]
-[JsonSerializable(typeof(ImportResult))]
 [JsonSerializable(typeof(BackupCheckReport))]
 internal sealed partial class BackupJsonContext : JsonSerializerContext;

@@ -1,7 +1,5 @@
 using System.CommandLine;
-using System.CommandLine.Parsing;
-using System.Globalization;
-using System.Text.Json;
+using DistDb.Node.Api;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Encryption;
 using DistDb.Tools.Client;
@@ -16,30 +14,14 @@ internal static class ImportTool
         var database = new Argument<string>("database") { Description = "The database" };
         var file = new Argument<string>("file")
         {
-            Description = "A SQLite file or an SQL dump to import as the whole database, or a CSV file with a header line",
+            Description = "A SQLite file or an SQL dump to import as the whole database, or a CSV file",
         };
         var table = new Option<string?>("--table")
         {
             Description = "For CSV: the target table; created if it does not exist",
             HelpName = "name",
         };
-        var separator = new Option<char>("--separator")
-        {
-            Description = "For CSV: the separator, such as ';', or \\t for a tab",
-            HelpName = "character",
-            DefaultValueFactory = _ => ',',
-            CustomParser = ParseSeparator,
-        };
-        var base64 = new Option<string[]>("--base64")
-        {
-            Description = "For CSV: a column whose fields are blobs in base64; can be repeated [default: those declared as BLOB]",
-            HelpName = "column",
-        };
-        var text = new Option<string[]>("--text")
-        {
-            Description = "For CSV: a column whose fields are text, even if they look like base64; can be repeated",
-            HelpName = "column",
-        };
+        var csv = new CsvOptionGroup();
         var replace = new Option<bool>("--replace") { Description = "For SQLite and SQL: overwrite the existing database" };
         var extensions = new ExtensionsOption("For SQL");
         var connection = new ConnectionOptions();
@@ -58,12 +40,10 @@ internal static class ImportTool
             database,
             file,
             table,
-            separator,
-            base64,
-            text,
             replace,
             extensions,
         };
+        csv.AddTo(command);
         connection.AddTo(command);
         command.SetTool(
             async (parsed, cancellation) =>
@@ -73,17 +53,6 @@ internal static class ImportTool
                 if (!File.Exists(path))
                 {
                     throw new ToolException($"There is no file {path}.", ExitCode.WrongUsage);
-                }
-
-                using (var content = File.OpenRead(path))
-                {
-                    if (!content.CanSeek)
-                    {
-                        throw new ToolException(
-                            $"{path} is a pipe, which cannot be read twice. Save the data to a file first.",
-                            ExitCode.WrongUsage
-                        );
-                    }
                 }
 
                 if (parsed.GetValue(table) is { } target)
@@ -97,33 +66,29 @@ internal static class ImportTool
                         );
                     }
 
-                    using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
-                    var import = new CsvImport(cluster, parsed.GetValue(database)!, target, path, parsed.GetValue(separator))
-                    {
-                        StatementTimeout = settings.TimeoutOr(CsvImport.DefaultStatementTimeout),
-                        Base64Columns = parsed.GetValue(base64) ?? [],
-                        TextColumns = parsed.GetValue(text) ?? [],
-                    };
-                    var count = await ImportCsvAsync(import, path, parsed.InvocationConfiguration.Error, cancellation);
-                    await parsed.InvocationConfiguration.Output.WriteLineAsync(
-                        settings.Json
-                            ? JsonSerializer.Serialize(new ImportResult(count), BackupJsonContext.Default.ImportResult)
-                            : string.Create(CultureInfo.InvariantCulture, $"{count} rows.")
+                    var (import, console) = (
+                        new CsvImport(settings, parsed.GetValue(database)!, target, csv.Read(parsed)),
+                        parsed.InvocationConfiguration
+                    );
+                    var answer = await import.RunAsync(path, console.Error, cancellation);
+                    await console.Output.WriteLineAsync(
+                        settings.Json ? ToolJson.Write(answer, ApiJsonContext.Default.ImportAnswer) : CsvImport.Describe(answer)
                     );
                     return ExitCode.Success;
                 }
 
-                if (path.EndsWith(".csv", StringComparison.OrdinalIgnoreCase))
+                if (Path.GetExtension(path).ToUpperInvariant() is ".CSV" or ".TSV" || csv.Read(parsed).Count > 0)
                 {
                     throw new ToolException("The target table is missing; specify it with --table.", ExitCode.WrongUsage);
                 }
 
+                using var folder = new TemporaryFolder();
+                path = await folder.KeepAsync(path, cancellation);
                 if (EncryptedFile.HasSignature(path))
                 {
                     throw new ToolException($"{path} is an encrypted backup; use 'distdb restore'.", ExitCode.WrongUsage);
                 }
 
-                using var folder = new TemporaryFolder();
                 var made = folder.NewPath();
                 if (DatabaseFile.HasSignature(path))
                 {
@@ -177,46 +142,6 @@ internal static class ImportTool
                 $"{path} contains no tables, so it may be incomplete. Nothing was imported; for an empty database, use CREATE DATABASE.",
                 ExitCode.Failure
             );
-        }
-    }
-
-    private static char ParseSeparator(ArgumentResult result)
-    {
-        switch (result.Tokens[0].Value)
-        {
-            case @"\t":
-                return '\t';
-            case [not ('"' or '\r' or '\n') and var separator]:
-                return separator;
-            case var other:
-                result.AddError($"'{other}' is not a valid separator; use a single character, such as ';', or \\t for a tab.");
-                return default;
-        }
-    }
-
-    /// <summary>Imports a CSV file.</summary>
-    /// <returns>The number of imported rows.</returns>
-    /// <exception cref="ToolException">The file is not valid CSV.</exception>
-    internal static async Task<long> ImportCsvAsync(CsvImport import, string path, TextWriter error, CancellationToken cancellation)
-    {
-        try
-        {
-            if (DatabaseFile.HasSignature(path))
-            {
-                throw new InvalidDataException("this is a SQLite file, not CSV; import it as a whole database, without a table");
-            }
-
-            var size = new FileInfo(path).Length;
-            var count = await TransferProgress.ShowAsync(error, $"Importing {Path.GetFileName(path)}", progress =>
-                import.RunAsync(bytes => progress(bytes, size), cancellation)
-            );
-            import.Warnings.ForEach(warning => error.WriteLine($"Warning: {warning}"));
-            return count;
-        }
-        catch (Exception e) when (e is InvalidDataException or System.Text.DecoderFallbackException)
-        {
-            var reason = e is InvalidDataException ? e.Message : "the text is not valid UTF-8; convert it first, for example with iconv";
-            throw new ToolException($"{path}: {reason}. Nothing was imported.", ExitCode.Failure);
         }
     }
 }

@@ -20,5 +20,12 @@ internal sealed class TemporaryFolder : IDisposable
         return path;
     }
 
+    /// <summary>Returns the path of a file that can be read several times: the given one, or a copy of what a pipe delivers.</summary>
+    public async Task<string> KeepAsync(string path, CancellationToken cancellation)
+    {
+        await using var content = File.OpenRead(path);
+        return content.CanSeek ? path : await TakeAsync(content, cancellation);
+    }
+
     public void Dispose() => _folder.Delete(recursive: true);
 }

@@ -1,5 +1,7 @@
 using DistDb.Data;
 using DistDb.Data.Core;
+using DistDb.Node.Api.Csv;
+using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
 using DistDb.Tools.Backup;
 
@@ -14,9 +16,12 @@ internal sealed class CsvDifferences(DistDbDataReader reader)
 {
     private readonly Column[] _columns = [.. reader.Names.Select(name => new Column(name))];
 
+    private bool _hasEmptyRow;
+
     /// <summary>Includes a row.</summary>
     public void Add(SqlValue[] row)
     {
+        _hasEmptyRow |= Array.TrueForAll(row, value => value.Kind == SqlValueKind.Null);
         for (var i = 0; i < row.Length; i++)
         {
             _columns[i].Add(row[i]);
@@ -27,10 +32,12 @@ internal sealed class CsvDifferences(DistDbDataReader reader)
     /// <exception cref="DistDbException">No node responded.</exception>
     public async Task<List<string>> DescribeAsync(CancellationToken cancellation)
     {
+        List<string> empty = _hasEmptyRow ? ["A row has only NULLs. To import such rows, run distdb import with --empty-rows true."] : [];
+
         // The type in a result may be that of the first value of an untyped column. Most results need no request to find that out.
         if (_columns.Zip(reader.Types).All(one => one.First.Describe(one.Second) is null && one.First.Describe("") is null))
         {
-            return [];
+            return empty;
         }
 
         const int TableAt = 1;
@@ -44,14 +51,14 @@ internal sealed class CsvDifferences(DistDbDataReader reader)
                     : origin[TypeAt].Text
                 )
         );
-        return [.. warnings.OfType<string>()];
+        return [.. empty, .. warnings.OfType<string>()];
     }
 
     private sealed class Column(string name)
     {
         private const string UseDump = "For an exact copy, use .dump or .backup.";
 
-        private readonly CsvColumn _imported = new(name);
+        private readonly CsvValues _values = new(new());
         private bool _hasBlob;
         private bool _hasText;
         private bool _hasNumber;
@@ -61,7 +68,10 @@ internal sealed class CsvDifferences(DistDbDataReader reader)
             _hasBlob |= value.Kind == SqlValueKind.Blob;
             _hasText |= value.Kind == SqlValueKind.Text;
             _hasNumber |= value.Kind is SqlValueKind.Integer or SqlValueKind.Real;
-            _imported.Observe(_hasBlob ? null : CsvRowsWriter.FieldOf(value));
+            if (!_hasBlob && CsvRowsWriter.FieldOf(value) is { } field)
+            {
+                _values.Add(field, isQuoted: true, line: 1);
+            }
         }
 
         /// <param name="type">The declared type. Null for an expression, whose numbers and texts have no column to return to.</param>
@@ -79,17 +89,33 @@ internal sealed class CsvDifferences(DistDbDataReader reader)
 
         private string? Describe(string type, bool isExact)
         {
-            _imported.Target = new(type, IsNotNull: false, isExact, IsGenerated: false);
-            var (isReadAsBlob, isInferred) = (_imported.IsBase64, _imported.Target.IsUntyped);
-            var isReadAsText = isInferred && _imported.InferredType == "TEXT";
+            CsvTarget target = new(name, type, IsExact: isExact);
+            var kind = FindKind(target);
+            var keepsText = kind is CsvKind.Text or CsvKind.Other || (kind == CsvKind.Date && !_values.HasLocalDate);
             var problem =
-                (_hasBlob && (_hasText || _hasNumber)) || (_hasNumber && (isReadAsBlob || (isInferred && (_hasText || isReadAsText))))
+                (_hasBlob && (_hasText || _hasNumber))
+                || (_hasNumber && (kind is CsvKind.Blob or CsvKind.Text || (_hasText && target.Kind == CsvKind.Unknown)))
                     ? $"has values whose types would change if this CSV were imported. {UseDump}"
-                : _hasBlob && !isReadAsBlob ? $"has blobs, which are written in base64. To import them, {_imported.Advise("--base64")}."
-                : _hasText && (isReadAsBlob || (isInferred && !isReadAsText) || _imported.IsAmbiguous)
-                    ? $"has text that could be mistaken for numbers or blobs. To import it, {_imported.Advise("--text")}."
+                : _hasBlob && kind != CsvKind.Blob ? $"has blobs, which are written in base64. To import them, {Advise("BLOB")}."
+                : (_hasText && !keepsText) || kind is null
+                    ? $"has values that an import would convert or refuse. To keep them, {Advise("TEXT")}."
                 : null;
             return problem is null ? null : $"The column {SqlName.Quote(name)} {problem}";
         }
+
+        /// <summary>How an import would read the column; null if it would refuse the file.</summary>
+        private CsvKind? FindKind(CsvTarget target)
+        {
+            try
+            {
+                return new CsvColumn(target, _values, new(Separator: ',', Point: null, Dates: null), isNew: false).Kind;
+            }
+            catch (RequestRejectedException)
+            {
+                return null;
+            }
+        }
+
+        private string Advise(string type) => CsvImport.ForTools($"run distdb import with `type={name}={type}`");
     }
 }

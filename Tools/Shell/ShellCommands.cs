@@ -351,17 +351,10 @@ internal sealed class ShellCommands
             throw new ShellException($"There is no file {path}.");
         }
 
-        var count = await ImportTool.ImportCsvAsync(
-            new(_session.Cluster, _session.Database, table, path, ',')
-            {
-                StatementTimeout = _session.Settings.TimeoutOr(CsvImport.DefaultStatementTimeout),
-            },
-            path,
-            _session.Errors,
-            cancellation
-        );
+        var import = new CsvImport(_session.Settings with { Urls = _session.Cluster.Nodes }, _session.Database, table, options: []);
+        var answer = await import.RunAsync(path, _session.Errors, cancellation);
         _session.HasChangedSchema = true;
-        _session.Note(string.Create(CultureInfo.InvariantCulture, $"{count} rows."));
+        _session.Note(CsvImport.Describe(answer));
     }
 
     private async Task BackUpAsync(string[] arguments, CancellationToken cancellation)

@@ -27,11 +27,15 @@ internal sealed class PackedValues : IReadOnlyList<SqlValue>
 
     /// <summary>Reads and copies some values.</summary>
     /// <exception cref="InvalidDataException">They are malformed, or a text is not valid UTF-8.</exception>
-    public static PackedValues Read(ref WireReader reader, int count)
+    public static PackedValues Read(ref WireReader reader, int count) =>
+        ReadUpTo(ref reader, count) is var values && values.Count == count ? values : throw new InvalidDataException("Values are missing.");
+
+    /// <summary>Like <see cref="Read"/>, but stops at the end of the reader.</summary>
+    public static PackedValues ReadUpTo(ref WireReader reader, int countMax)
     {
         var first = reader;
-        long contentLength = 0;
-        for (var i = 0; i < count; i++)
+        var (count, contentLength) = (0, 0L);
+        for (; count < countMax && !reader.AtEnd; count++)
         {
             var content = reader.ReadRawValue(out var kind, out _);
             contentLength +=

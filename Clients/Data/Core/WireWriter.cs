@@ -76,7 +76,7 @@ internal sealed class WireWriter
         BytesWritten += 8;
     }
 
-    public void WriteText(string value)
+    public void WriteText(ReadOnlySpan<char> value)
     {
         var count = Encoding.UTF8.GetByteCount(value);
         WriteUnsigned((ulong)count);

@@ -40,6 +40,7 @@ internal sealed class BackupEndpoints(
 )
 {
     internal const string SqliteType = "application/vnd.sqlite3";
+    private const string Forward = "forward";
     private const string TarType = "application/x-tar";
 
     /// <summary>Bytes to read from a request before the disk space is checked again.</summary>
@@ -421,28 +422,41 @@ internal sealed class BackupEndpoints(
     /// </summary>
     public async Task<IResult> TransferAtMasterAsync(HttpContext context, Func<string, Task<IResult>> handle)
     {
-        const string Forward = "forward";
-
-        // The general limit is for requests that are held in memory. It would also keep Kestrel from reading the rest of a refused file,
-        // and a proxy that is still sending would then report a broken connection instead of the refusal.
-        context.Features.GetRequiredFeature<IHttpMaxRequestBodySizeFeature>().MaxRequestBodySize = null;
+        AllowAnySize(context);
         if (QueryFlag.Read(context.Request, Forward) != true || schema.IsMaster)
         {
             using var wait = new RoomWait(context.RequestAborted);
             return await TransferAsync(context, handle);
         }
 
+        using var slot = gates.Transfers.Enter(context);
+        return await ForwardToMasterAsync(context, "The database has either its old content or the complete new one; check it.");
+    }
+
+    /// <summary>
+    /// Lifts the limit for requests that are held in memory. It would also keep Kestrel from reading the rest of a refused file, and a
+    /// proxy that is still sending would then report a broken connection instead of the refusal.
+    /// </summary>
+    public static void AllowAnySize(HttpContext context) =>
+        context.Features.GetRequiredFeature<IHttpMaxRequestBodySizeFeature>().MaxRequestBodySize = null;
+
+    /// <summary>Passes a request with <c>?forward=true</c> on to the master, and refuses one without.</summary>
+    /// <param name="outcome">A sentence for a client whose request may have arrived there.</param>
+    public async Task<IResult> ForwardToMasterAsync(HttpContext context, string outcome)
+    {
+        if (QueryFlag.Read(context.Request, Forward) != true)
+        {
+            return Problem.ToResult(schema.Refusal("send the file there, or add forward=true"), [new("master", schema.MasterAddress)]);
+        }
+
         // Only once, because two nodes can take each other for the master for a moment.
         context.Request.QueryString = QueryString.Create(
             context.Request.Query.ExceptBy([Forward], pair => pair.Key, StringComparer.OrdinalIgnoreCase)
         );
-        using var slot = gates.Transfers.Enter(context);
         return await proxy.ForwardToMasterAsync(context) switch
         {
             null => Results.Empty,
-            { MayHaveArrived: true, Why: var why } => Problem.ToResult(
-                new(FailureCode.OutcomeUnknown, $"{why} The database has either its old content or the complete new one; check it.")
-            ),
+            { MayHaveArrived: true, Why: var why } => Problem.ToResult(new(FailureCode.OutcomeUnknown, $"{why} {outcome}")),
             { Why: var why } => Problem.ToResult(
                 new(FailureCode.NotMaster, $"{why} Nothing was done; wait for it, or make another node the master with 'distdb promote'."),
                 [new("master", schema.MasterAddress)]
@@ -454,6 +468,12 @@ internal sealed class BackupEndpoints(
     public async Task<IResult> TransferAsync(HttpContext context, Func<string, Task<IResult>> handle)
     {
         using var slot = (ClientAccess.Of(context).Share is null ? gates.Transfers : gates.Downloads).Enter(context);
+        return await InFolderAsync(context, handle);
+    }
+
+    /// <summary>Runs a handler with its own temporary directory.</summary>
+    public async Task<IResult> InFolderAsync(HttpContext context, Func<string, Task<IResult>> handle)
+    {
         var folder = Path.Combine(transferFolder.Path, Guid.NewGuid().ToString("n"));
         try
         {
@@ -491,8 +511,9 @@ internal sealed class BackupEndpoints(
     }
 
     /// <summary>Writes a request's body to a file.</summary>
+    /// <param name="checkSize">Receives the body's size as far as it is known, and may throw.</param>
     /// <exception cref="DiskFullException">The disk has no room to import it.</exception>
-    internal static async Task ReceiveAsync(HttpContext context, string path)
+    internal static async Task ReceiveAsync(HttpContext context, string path, Action<long>? checkSize = null)
     {
         await using var file = new CountedFile(path, FileMode.CreateNew);
 
@@ -502,7 +523,9 @@ internal sealed class BackupEndpoints(
         int count;
         do
         {
-            ImportedFile.RequireRoom(Path.GetDirectoryName(path)!, Math.Max(context.Request.ContentLength ?? 0, arrived), arrived);
+            var size = Math.Max(context.Request.ContentLength ?? 0, arrived);
+            checkSize?.Invoke(size);
+            ImportedFile.RequireRoom(Path.GetDirectoryName(path)!, size, arrived);
             count = await context.Request.Body.ReadAtLeastAsync(piece, piece.Length, throwOnEndOfStream: false, context.RequestAborted);
             await file.WriteAsync(piece.AsMemory(0, count), context.RequestAborted);
             arrived += count;

@@ -29,6 +29,10 @@ internal sealed class Gates(int requestsMax)
     public Gate Transfers { get; } =
         new(2, "This node is already running two backups or restores. Nothing was done; try again later, or back up from another node.");
 
+    /// <summary>Imports of CSV files. Each keeps its file on the disk, and a processor busy.</summary>
+    public Gate Imports { get; } =
+        new(8, $"This node has reached its limit of 8 imports, {SharedLimit.OrShare}. Nothing was done; try again later.");
+
     /// <summary>
     /// Backups for tokens without the role admin, while their files are written. <see cref="Downloads"/> limits how many wait.
     /// </summary>

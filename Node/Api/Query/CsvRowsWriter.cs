@@ -64,7 +64,8 @@ internal sealed class CsvRowsWriter(IBufferWriter<byte> output)
 
     private void WriteText(string text)
     {
-        if (text.Length == 0 || text.AsSpan().ContainsAny(_quoted))
+        // An import takes spaces around a name, or around a number, for padding.
+        if (text.Length == 0 || text.AsSpan().ContainsAny(_quoted) || text.AsSpan().Trim().Length < text.Length)
         {
             WritePlain($"\"{text.Replace("\"", "\"\"", StringComparison.Ordinal)}\"");
         }

@@ -45,7 +45,7 @@ internal static class BackupFile
                 // The change feed can be large, and its pages are left out of the backup anyway.
                 PlainSqlite.Run(connection, "PRAGMA secure_delete = FAST");
                 PlainSqlite.Run(connection, "BEGIN");
-                DatabaseFile.DropInternals(connection, keepsKeys: true);
+                DatabaseFile.DropInternals(connection, isBackup: true);
                 Store(connection, description);
                 PlainSqlite.Run(connection, "COMMIT");
                 isCompacted = CompactCopy.TryWrite(connection, path, hasChecksums: false, mayKeepPages: true, cancellation);

@@ -195,8 +195,9 @@ internal static class DatabaseFile
     }
 
     /// <summary>
-    /// Copies the cluster's internal tables, as of the last commit, from a database to a draft without them. The change feed and the
-    /// results of idempotency keys are left out, because they describe the old content. The draft is not synced.
+    /// Copies the cluster's internal tables, as of the last commit, from a database to a draft without them. The change feed,
+    /// unfinished imports and the results of idempotency keys are left out, because they belong to the old content. The draft is not
+    /// synced.
     /// </summary>
     /// <param name="source">The database; null to create the tables empty.</param>
     /// <param name="path">The draft.</param>
@@ -220,7 +221,8 @@ internal static class DatabaseFile
             PlainSqlite.Attach(connection, source, "source");
             PlainSqlite.Run(connection, "BEGIN");
             foreach (
-                var table in InternalTables(connection, "source").Where(table => table is not ("_distdb_changes" or "_distdb_requests"))
+                var table in InternalTables(connection, "source")
+                    .Where(table => table is not ("_distdb_changes" or InternalSchema.Requests or InternalSchema.Pieces))
             )
             {
                 PlainSqlite.Run(connection, $"DELETE FROM main.{table}");
@@ -253,11 +255,18 @@ internal static class DatabaseFile
         );
 
     /// <summary>Drops the cluster's internal tables.</summary>
-    /// <param name="keepsKeys">Whether the idempotency keys stay, if there are any, in the form that they have in a backup.</param>
-    internal static void DropInternals(SqliteConnection connection, bool keepsKeys = false)
+    /// <param name="isBackup">Whether to keep what a backup needs, if there is any: the idempotency keys, and the pieces of unfinished
+    /// imports, which a replay of the archive will insert.</param>
+    internal static void DropInternals(SqliteConnection connection, bool isBackup = false)
     {
         var tables = InternalTables(connection, "main").ToList();
-        if (keepsKeys && HasKeys(connection))
+        const string Pieces = InternalSchema.Pieces;
+        if (isBackup && tables.Contains(Pieces) && PlainSqlite.Texts(connection, $"SELECT '' FROM {Pieces} LIMIT 1").Count > 0)
+        {
+            tables.Remove(Pieces);
+        }
+
+        if (isBackup && HasKeys(connection))
         {
             tables.Remove(InternalSchema.Requests);
             PlainSqlite.Run(connection, IdempotencyStore.KeepForBackup);

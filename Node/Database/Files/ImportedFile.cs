@@ -163,7 +163,7 @@ internal sealed class ImportedFile
                 if (DatabaseFile.HasKeys(connection))
                 {
                     KeyTable.Copy(_path, KeysOf(_path));
-                    KeyTable.Change(KeysOf(_path), keys => DatabaseFile.DropInternals(keys, keepsKeys: true));
+                    KeyTable.Change(KeysOf(_path), keys => DatabaseFile.DropInternals(keys, isBackup: true));
                 }
 
                 DatabaseFile.DropInternals(connection);

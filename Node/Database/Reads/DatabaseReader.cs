@@ -212,7 +212,8 @@ internal sealed class DatabaseReader : IDisposable
             """
         );
         _ = read.Step();
-        return new(read.IsNull(0) ? null : read.Integer(0), read.IsNull(1) ? null : read.Integer(1));
+        long?[] writeMs = [read.IsNull(1) ? null : read.Integer(1), Writes.StagedRows.FindOldestMs(_connection)];
+        return new(read.IsNull(0) ? null : read.Integer(0), writeMs.Min());
     }
 
     public void Dispose()

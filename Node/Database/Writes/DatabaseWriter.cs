@@ -88,7 +88,8 @@ internal sealed class DatabaseWriter : IDisposable
             _statements,
             _size,
             _changeLog,
-            new(connection, _schema)
+            new(connection, _schema),
+            new(connection, _schema, _statements)
         );
     }
 

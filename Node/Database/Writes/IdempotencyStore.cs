@@ -428,6 +428,12 @@ internal sealed class IdempotencyStore(
     /// <summary>Hash of the client's request, without the ids, counters and keys that can differ when a client repeats it.</summary>
     internal static byte[] Fingerprint(WriteCommand command)
     {
+        if (ImportPart.Of(command) is { } import)
+        {
+            // The statements of a retry differ if the first attempt has created the table.
+            return SHA256.HashData(import.Request.ToByteArray());
+        }
+
         var writer = new WireWriter();
         writer.WriteText(command.Database);
         writer.WriteBool(command.IsTransaction);

@@ -177,6 +177,7 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
         {
             RecordReadsOperation or ResetTimeOperation => true,
             CreateDatabaseOperation create when DatabaseName.IsStaging(create.Name) => false,
+            null when ImportPart.IsHidden(write.Command) => false,
             null or CreateDatabaseOperation or DropDatabaseOperation or LoadDatabaseOperation => write.Command.Client is not null,
             _ => false,
         };

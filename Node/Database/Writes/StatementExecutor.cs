@@ -53,9 +53,6 @@ internal sealed class StatementExecutor(
 
     private ExecutionScope? _scope;
 
-    /// <summary>Summarizes the statements of the last transaction, of which there must be at least one.</summary>
-    public StatementSummary Summary => StatementSummary.Of(_summaries);
-
     /// <summary>Whether the statements of the last transaction only read.</summary>
     public bool OnlyReads { get; private set; }
 
@@ -76,6 +73,13 @@ internal sealed class StatementExecutor(
     public bool HasTransactionState => !_settings.AreDefault || !_savepoints.IsEmpty;
 
     private ExecutionScope Scope => _scope ?? throw new InvalidOperationException("A statement runs without an execution scope.");
+
+    /// <summary>Summarizes the statements of the last transaction; null if it had none.</summary>
+    /// <param name="onlyLast">Whether the other statements only prepare the last one.</param>
+    public StatementSummary? Summarize(bool onlyLast) =>
+        _summaries.Count == 0 ? null
+        : onlyLast ? _summaries[^1]
+        : StatementSummary.Of(_summaries);
 
     /// <summary>Begins the statements of a write or an interactive transaction. <see cref="EndTransaction"/> must follow.</summary>
     /// <param name="withoutForeignKeys">Whether the statements are executed without enforcing foreign keys.</param>

@@ -20,7 +20,8 @@ internal sealed class WriteExecutor(
     StatementExecutor statements,
     SizeLimit size,
     ChangeLog changeLog,
-    StatisticsTable statistics
+    StatisticsTable statistics,
+    StagedRows staged
 ) : IDisposable
 {
     private readonly IdempotencyStore _requests = new(connection);
@@ -221,6 +222,7 @@ internal sealed class WriteExecutor(
             _requests.ForgetExpired(entry);
         }
 
+        staged.ForgetAbandoned(entry);
         if (upToMs == long.MaxValue && entry.Protocol >= ProtocolVersion.LastingKeys)
         {
             _requests.ForgetAllResults();
@@ -249,6 +251,7 @@ internal sealed class WriteExecutor(
     private WriteOutcome ExecuteStatements(EntryContext entry, WriteCommand command, int ordinal, ExecutionScope scope)
     {
         var (rights, isProposal) = (scope.Rights, scope.Mode == ExecutionMode.Proposal);
+        var import = ImportPart.Of(command);
         var bytesBefore = isProposal ? size.Begin(command) : null;
         savepoint.Begin(ordinal, command);
         var results = new StatementResult[command.Statements.Count];
@@ -256,7 +259,7 @@ internal sealed class WriteExecutor(
         using (statements.Open(scope.For(entry, command, ordinal)))
         {
             var comparesKeys = isProposal && command.Offline?.TimeMs is not null;
-            failure = RunStatements(command, results)
+            failure = RunStatements(entry, command, results)
                 ?? (statements.KeptBytesLeft < 0 ? NoMemorySetApart(rights.ResultBytesMax - statements.KeptBytesLeft) : null)
                 ?? (comparesKeys ? GeneratedKeys.Compare(command, results, "Nothing was changed.") : null);
 
@@ -268,7 +271,7 @@ internal sealed class WriteExecutor(
         var rememberedBytesMax = isProposal ? DatabaseOptions.RememberedBytesMax : long.MaxValue;
         ulong resultsHash = 0;
         failure ??= (rights.Expected is { } expected && expected != effect ? TransactionJournal.Irreproducible : null)
-            ?? (bytesBefore is { } before ? size.Check(before, statements.OnlyDeletes) : null)
+            ?? (bytesBefore is { } before ? size.Check(before, statements.OnlyDeletes && import is null) : null)
             ?? Remember(entry, command, command.Interactive is null ? results : [], rememberedBytesMax, out resultsHash);
         if (failure is not null)
         {
@@ -283,14 +286,14 @@ internal sealed class WriteExecutor(
 
         return new WriteOutcome.Succeeded(results, effect with { Hash = savepoint.Release(entry) ^ resultsHash })
         {
-            Summary = isProposal ? statements.Summary : null,
-            OnlyReads = statements.OnlyReads,
+            Summary = isProposal ? statements.Summarize(onlyLast: import is not null) : null,
+            OnlyReads = statements.OnlyReads && import is null,
             Tables = rights.FindsKeys ? UsedSchema.Of(connection, command.Statements) : [],
         };
     }
 
     /// <summary>Executes a write's statements in the open scope, up to the first that fails.</summary>
-    private Failure? RunStatements(WriteCommand command, StatementResult[] results)
+    private Failure? RunStatements(EntryContext entry, WriteCommand command, StatementResult[] results)
     {
         statements.BeginTransaction(command.WithoutForeignKeys);
         try
@@ -298,10 +301,13 @@ internal sealed class WriteExecutor(
             var dependent = command.Interactive is null ? DependentStatements.Of(command, statements) : null;
             for (var i = 0; i < results.Length; i++)
             {
-                var (result, failure, _) = dependent?.Run(i) ?? statements.Run(command.Statements[i], new(i, i));
+                var statement = command.Statements[i];
+                var (result, failure, _) = statement.Import is null
+                    ? dependent?.Run(i) ?? statements.Run(statement, new(i, i))
+                    : staged.Run(entry, statement);
                 if (failure is not null)
                 {
-                    return command.IsTransaction ? failure with { StatementIndex = i } : failure;
+                    return command.IsTransaction && ImportPart.Of(command) is null ? failure with { StatementIndex = i } : failure;
                 }
 
                 results[i] = result!;

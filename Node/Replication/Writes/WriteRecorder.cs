@@ -21,7 +21,7 @@ internal sealed class WriteRecorder(Authority authority, RequestMeter meter, Sta
 
         // This node may have learned of the database only during the write.
         known ??= result is WriteResult.Done ? DatabaseOf(write) : null;
-        if (write is { Client: not null, Operation: null } && known is { } database)
+        if (write is { Client: not null, Operation: null } && !ImportPart.IsHidden(write) && known is { } database)
         {
             var (results, failure) = ((result as WriteResult.Done)?.Results ?? [], (result as WriteResult.NotDone)?.Failure);
             if (write.Interactive is null)

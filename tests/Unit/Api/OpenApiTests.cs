@@ -5,6 +5,7 @@ using System.Text.RegularExpressions;
 using DistDb.Node;
 using DistDb.Node.Api;
 using DistDb.Node.Api.Admin;
+using DistDb.Node.Api.Csv;
 using DistDb.Node.Api.Monitoring;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
@@ -174,6 +175,8 @@ public sealed partial class OpenApiTests
     [InlineData(typeof(SavedQueryChangeAnswer))]
     [InlineData(typeof(RevokedTokenAnswer))]
     [InlineData(typeof(RestoreAnswer))]
+    [InlineData(typeof(ImportAnswer))]
+    [InlineData(typeof(ImportProgress))]
     [InlineData(typeof(BackupsAnswer))]
     [InlineData(typeof(RestoreRequest))]
     [InlineData(typeof(MoveAnswer))]

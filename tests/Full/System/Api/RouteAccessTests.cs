@@ -72,6 +72,8 @@ public sealed class RouteAccessTests(GuardedCluster guarded) : IClassFixture<Gua
         ("DELETE /saved-queries", TokenRole.Write, "/saved-queries?name=none", null),
         ("GET /backup", TokenRole.Admin, "/backup", null),
         ("GET /backup/{database}", TokenRole.Write, "/backup/main", null),
+        ("POST /import/{database}", TokenRole.Write, "/import/-no-name", "no file"),
+        ("GET /imports/{id}", TokenRole.Write, "/imports/none", null),
         ("POST /restore/{database}", TokenRole.Admin, "/restore/-no-name", "no file"),
         ("GET /moves/{database}", TokenRole.Admin, "/moves/shop", null),
         ("POST /moves/{database}", TokenRole.Admin, "/moves/shop", """{"step":"-"}"""),

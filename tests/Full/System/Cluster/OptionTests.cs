@@ -101,11 +101,18 @@ public sealed class OptionTests : IDisposable
         await ShouldPrintAsync("import main {folder}/items.csv --table items --separator ; --text name", "1 rows.");
         await File.WriteAllTextAsync(Path.Combine(cluster.Folder, "photos.csv"), "photo\nAP8=\n");
         await ShouldPrintAsync("import main {folder}/photos.csv --table photos --base64 photo", "1 rows.");
+        await File.WriteAllTextAsync(Path.Combine(cluster.Folder, "sales.csv"), "Sales\n1.200;01/02/2026;n/a\n;;\n");
+        await ShouldPrintAsync(
+            "import main {folder}/sales.csv --table sales --preview --encoding windows-1252 --skip 1 --header false --decimal , "
+                + "--dates dmy --empty-rows true --key id --null n/a --type column3=REAL",
+            "2026-02-01"
+        );
         await ShouldPrintAsync("send-dummy --count 3 --concurrency 2 --to 1 --prefix option --retry-for 20", "3");
         await ShouldPrintAsync("shell --database main --consistency strong --command \"SELECT name FROM items\"", "chair");
         await ShouldPrintAsync("shell --command \"SELECT count(*) AS n FROM users WHERE username LIKE 'option%'\" --csv", "n\r\n6");
         await ShouldPrintAsync("shell --databases m* --command \"SELECT name FROM items\"", "chair");
         await File.WriteAllTextAsync(Path.Combine(cluster.Folder, "1_notes.sql"), "CREATE TABLE notes (a)");
+        await ShouldPrintAsync("migrate {folder} --databases main --baseline 0", "1 recorded");
         await ShouldPrintAsync("migrate {folder} --databases main --check", "1 would succeed");
         await ShouldPrintAsync("migrate {folder} --databases main --parallel 2 --keep-going", "1 migrated");
         await ShouldPrintAsync("migrate {folder} --databases main --status", "1_notes.sql");
@@ -150,9 +157,9 @@ public sealed class OptionTests : IDisposable
         await ShouldPrintAsync("token create reader --role read --database main --expires 1h", "distdb");
         await ShouldPrintAsync("token list --csv", "reader");
         await ShouldPrintAsync("token revoke reader", "reader");
-        await ShouldPrintAsync("backup main --to {folder}/main.db", "main");
-        await ShouldPrintAsync("backup main --to {folder}/main.db --force --consistency local", "main");
-        await ShouldPrintAsync("backup --to {folder}/all.tar --force", "all.tar");
+        await ShouldPrintAsync("backup main --to {folder}/main.db --allow-unencrypted", "main");
+        await ShouldPrintAsync("backup main --to {folder}/main.db --force --consistency local --allow-unencrypted", "main");
+        await ShouldPrintAsync("backup --to {folder}/all.tar --force --allow-unencrypted", "all.tar");
         await ShouldPrintAsync("restore renamed --source main --from {folder}/all.tar --replace --tokens", "renamed");
         await ShouldMoveAsync("renamed");
         await ShouldPrintAsync("backup main --to {folder}/secret.db --force --backup-key-file {folder}/backup.key", "secret.db");

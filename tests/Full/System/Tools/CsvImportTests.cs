@@ -19,11 +19,11 @@ public sealed class CsvImportTests(SharedNode shared) : IClassFixture<SharedNode
     [Theory]
     [InlineData("TEXT", "3\n3.5\n1.10\n1e3\n", """[["3"],["3.5"],["1.10"],["1e3"]]""")]
     [InlineData("VARCHAR(9)", "3\n00601\n", """[["3"],["00601"]]""")]
-    [InlineData("INTEGER", "3\n00601\n+5\n1e3\nx\n9223372036854775807\n", """[[3],[601],[5],[1000],["x"],[9223372036854775807]]""")]
+    [InlineData("INTEGER", "3\n00601\n+5\n1e3\n9223372036854775807\n", """[[3],[601],[5],[1000],[9223372036854775807]]""")]
     [InlineData("REAL", "3\n1.10\n47.779833\n9e999\n.5\n", "[[3.0],[1.1],[47.779833],[9e999],[0.5]]")]
-    [InlineData("DECIMAL(9,2)", "3\n1.10\n2.0\n47.779833\n2026-01-31\n", """[[3],[1.1],[2],[47.779833],["2026-01-31"]]""")]
+    [InlineData("DECIMAL(9,2)", "3\n1.10\n2.0\n47.779833\n", "[[3],[1.1],[2],[47.779833]]")]
     [InlineData("", "3\n5\n", "[[3],[5]]")]
-    [InlineData("", "3\n1.10\n", """[["3"],["1.10"]]""")]
+    [InlineData("", "3\n1.10\n", "[[3],[1.1]]")]
     [InlineData("BLOB", "AP8=\n\"\"\n", """[[{"base64":"AP8="}],[{"base64":""}]]""")]
     public async Task CSV_values_are_converted_to_the_column_type(string type, string csv, string rows)
     {
@@ -32,30 +32,6 @@ public sealed class CsvImportTests(SharedNode shared) : IClassFixture<SharedNode
         await ImportAsync("v\n" + csv);
 
         (await RowsAsync()).Should().Be(rows);
-    }
-
-    [Theory]
-    [InlineData("1\n-5\n0\n", "INTEGER", "[[1],[-5],[0]]")]
-    [InlineData("1.5\n2.0\n", "REAL", "[[1.5],[2.0]]")]
-    [InlineData("3\n3.5\n", "NUMERIC", "[[3],[3.5]]")]
-    [InlineData("3\n3.5\n2.0\n", "TEXT", """[["3"],["3.5"],["2.0"]]""")]
-    [InlineData("3\n314e59\n", "TEXT", """[["3"],["314e59"]]""")]
-    [InlineData("1.5\n1.10\n", "TEXT", """[["1.5"],["1.10"]]""")]
-    [InlineData("3\n00601\n", "TEXT", """[["3"],["00601"]]""")]
-    [InlineData("3\n+5\n", "TEXT", """[["3"],["+5"]]""")]
-    [InlineData("3\n1e3\n", "TEXT", """[["3"],["1e3"]]""")]
-    [InlineData("3\n-0\n", "TEXT", """[["3"],["-0"]]""")]
-    [InlineData("9223372036854775807\n", "INTEGER", "[[9223372036854775807]]")]
-    [InlineData("9223372036854775808\n", "TEXT", """[["9223372036854775808"]]""")]
-    [InlineData("0.1000000000000000055511151231257827\n", "TEXT", """[["0.1000000000000000055511151231257827"]]""")]
-    [InlineData("\"\"\n1\n", "TEXT", """[[""],["1"]]""")]
-    [InlineData("\n1\n", "INTEGER", "[[null],[1]]")]
-    public async Task New_columns_are_numeric_only_if_all_values_are_preserved(string csv, string type, string rows)
-    {
-        await ImportAsync("v\n" + csv);
-
-        (await RowsAsync()).Should().Be(rows);
-        (await Node.QueryAsync($"SELECT type FROM pragma_table_info('{_table}')")).Scalar.GetString().Should().Be(type);
     }
 
     [Theory]
@@ -74,14 +50,15 @@ public sealed class CsvImportTests(SharedNode shared) : IClassFixture<SharedNode
     [Theory]
     [InlineData(";;")]
     [InlineData("\"")]
+    [InlineData("x")]
     [InlineData("")]
     [InlineData("\\n")]
     public async Task Invalid_separators_are_rejected(string separator)
     {
         var result = await RunAsync("a\n1\n", "--separator", separator);
 
-        result.ExitCode.Should().Be(ExitCode.WrongUsage);
-        result.Error.Should().Contain($"'{separator}' is not a valid separator; use a single character");
+        result.ExitCode.Should().Be(ExitCode.Failure);
+        result.Error.Should().Contain($"\"{separator}\" is not a valid separator option; it must be a single character");
     }
 
     [Fact]
@@ -97,14 +74,16 @@ public sealed class CsvImportTests(SharedNode shared) : IClassFixture<SharedNode
     }
 
     [Theory]
-    [InlineData("a,b\n1,2,3\n", "line 2 has 3 fields, but the header line has 2 columns")]
-    [InlineData("a,,b\n1,2,3\n", "the header line contains a column without a name")]
+    [InlineData("a,b\n1,2,3\n", "Line 2 has 3 fields, but the header has 2")]
+    [InlineData("a,,b\n1,2,3\n", "Column 2 has no name in the header")]
     [InlineData("a,c\n1,2\n", "has no column \"c\"; it has a, b")]
-    [InlineData("a,b\n1,AP8=\n1,text!\n", "line 3: the column \"b\" is declared as BLOB, whose values must be base64")]
-    [InlineData("a\tb\n1\t\n", "it has a, b; if the file has several columns, run distdb import with --separator '\\t'")]
-    [InlineData("SQLite format 3\0", "this is a SQLite file")]
+    [InlineData("a,b\n1,AP8=\n1,text!\n", "Line 3, column \"b\": \"text!\" is not a blob in base64")]
+    [InlineData("SQLite format 3\0", "The file is a SQLite file")]
+    [InlineData("PK\u0003\u0004", "The file is a workbook")]
+    [InlineData("-- MySQL dump 10.13\n", "The file is a MySQL dump")]
+    [InlineData("--\n-- PostgreSQL database dump\n", "The file is a PostgreSQL dump")]
     [InlineData("a\n\"\"\n", "CHECK constraint failed")]
-    [InlineData("", "the file is empty")]
+    [InlineData("", "The file is empty")]
     public async Task Invalid_CSV_files_are_rejected_without_importing_any_row(string csv, string reason)
     {
         (await Node.ExecAsync($"CREATE TABLE {_table} (a INTEGER CHECK (typeof(a) = 'integer'), b BLOB)")).IsOk.Should().BeTrue();
@@ -114,7 +93,6 @@ public sealed class CsvImportTests(SharedNode shared) : IClassFixture<SharedNode
         result.ExitCode.Should().Be(ExitCode.Failure);
         result.Error.Should().Contain(reason);
         (await RowsAsync()).Should().Be("[]");
-        (await Node.QueryAsync($"SELECT count(*) FROM sqlite_master WHERE name LIKE '{_table}_import%'")).Scalar.GetInt64().Should().Be(0);
     }
 
     [Fact]
@@ -124,22 +102,22 @@ public sealed class CsvImportTests(SharedNode shared) : IClassFixture<SharedNode
 
         var result = await RunAsync("a\n1\n1\n");
 
-        var advice = $"Nothing was imported; correct the rows of {Path.Combine(_folder.FullName, "data.csv")}, or the table \"{_table}\".";
-        result.Error.TrimEnd().Should().Be($"distdb: line 3: UNIQUE constraint failed: {_table}.a. {advice}");
+        var (path, advice) = (Path.Combine(_folder.FullName, "data.csv"), "Nothing was imported; correct the file or the table.");
+        result.Error.TrimEnd().Should().Be($"distdb: {path}: Line 3: UNIQUE constraint failed: {_table}.a. {advice}");
     }
 
     [Theory]
-    [InlineData("a NOT NULL, b", ",1\n2,2", "line 2: NOT NULL")]
-    [InlineData("a CHECK (a < 3), b", "1,\"two\nlines\"\n\n2,x\n3,x\n4,x", "line 6: CHECK")]
-    [InlineData("a UNIQUE ON CONFLICT ROLLBACK, b", "1,1\n2,1\n1,1\n3,1", "line 4: UNIQUE")]
-    [InlineData("a INTEGER PRIMARY KEY, b", "1,1\nx,1", "line 3: datatype mismatch")]
-    [InlineData("a PRIMARY KEY, b REFERENCES SELF", "1,3\n2,3\n3,3\n3,1", "line 5: UNIQUE")]
+    [InlineData("a NOT NULL, b", ",1\n2,2", "Line 2: NOT NULL")]
+    [InlineData("a CHECK (a < 3), b", "1,\"two\nlines\"\n\n2,x\n3,x\n4,x", "Line 6: CHECK")]
+    [InlineData("a UNIQUE ON CONFLICT ROLLBACK, b", "1,1\n2,1\n1,1\n3,1", "Line 4: UNIQUE")]
+    [InlineData("a INTEGER PRIMARY KEY, b", "1,1\nx,1", "Line 3, column")]
+    [InlineData("a PRIMARY KEY, b REFERENCES SELF", "1,3\n2,3\n3,3\n3,1", "Line 5: UNIQUE")]
     [InlineData("a PRIMARY KEY, b REFERENCES SELF", "1,2\n2,9", "FOREIGN KEY")]
     public async Task A_rejected_row_is_named_by_its_line_if_that_is_certain(string columns, string rows, string error)
     {
         (await Node.ExecAsync($"CREATE TABLE {_table} ({columns.Replace("SELF", _table)})")).IsOk.Should().BeTrue();
 
-        (await RunAsync($"a,b\n{rows}\n")).Error.Should().StartWith($"distdb: {error}");
+        (await RunAsync($"a,b\n{rows}\n")).Error.Should().Contain($"data.csv: {error}");
 
         (await RowsAsync()).Should().Be("[]");
     }
@@ -185,9 +163,9 @@ public sealed class CsvImportTests(SharedNode shared) : IClassFixture<SharedNode
 
         (await FakeCluster.RunToolAsync("restore", _table, "--from", original, "--url", Node.Address.ToString())).ExitCode.Should().Be(0);
         (await Node.ExecAsync($"CREATE TABLE {_table} {Columns}")).IsOk.Should().BeTrue();
-        await ExportAsync(_table);
+        (await ExportAsync(_table)).Should().Contain("--empty-rows true");
 
-        (await RunAsync(csv: null)).Error.Should().BeEmpty();
+        (await RunAsync(csv: null, "--empty-rows", "true")).Error.Should().BeEmpty();
 
         var copy = DatabaseContent.Of(Node.DatabasePath).Where(line => line.StartsWith($"{_table}: ", StringComparison.Ordinal));
         copy.Should().Equal(DatabaseContent.Of(original).Where(line => line.StartsWith($"{_table}: ", StringComparison.Ordinal)));
@@ -209,8 +187,8 @@ public sealed class CsvImportTests(SharedNode shared) : IClassFixture<SharedNode
         var import = await RunAsync(csv: null);
 
         import.ExitCode.Should().Be(isRefused ? ExitCode.Failure : ExitCode.Success, import.Error);
-        import.Error.Should().Contain("--base64 doc").And.Contain("--text doc");
-        export.Should().Contain("--base64 doc");
+        import.Error.Should().Contain("--type doc=BLOB").And.Contain("--type doc=TEXT");
+        export.Should().Contain("--type doc=BLOB");
         (await Node.ExecAsync($"DELETE FROM {_table}")).IsOk.Should().BeTrue();
         (await RunAsync(csv: null, "--base64", "doc")).Error.Should().BeEmpty();
         (await RunAsync(csv: null, "--text", "doc")).Error.Should().BeEmpty();
@@ -218,9 +196,9 @@ public sealed class CsvImportTests(SharedNode shared) : IClassFixture<SharedNode
     }
 
     [Theory]
-    [InlineData("DATE", "12/31/99")]
+    [InlineData("PERIOD", "12/31/99")]
     [InlineData("UUID", "3fa2b1c07d5e4f6a8b9c0d1e2f3a4b5c")]
-    [InlineData("BOOLEAN", "None")]
+    [InlineData("JSON", "None")]
     public async Task Usual_text_is_not_taken_for_base64(string type, string text)
     {
         (await Node.ExecAsync($"CREATE TABLE {_table} (a {type})")).IsOk.Should().BeTrue();
@@ -235,7 +213,7 @@ public sealed class CsvImportTests(SharedNode shared) : IClassFixture<SharedNode
     {
         (await RunAsync("a,b\nAP8=,5\n", "--base64", "c")).Error.Should().Contain("has no column \"c\"");
         (await RunAsync(csv: null, "--replace")).ExitCode.Should().Be(ExitCode.WrongUsage);
-        (await RunAsync(csv: null, "--base64", "a", "--text", "A")).Error.Should().Contain("both");
+        (await RunAsync(csv: null, "--base64", "a", "--text", "A")).Error.Should().Contain("only one type");
 
         await ImportAsync("a,b\nAP8=,5\n", "--base64", "a", "--text", "B");
 
@@ -245,7 +223,7 @@ public sealed class CsvImportTests(SharedNode shared) : IClassFixture<SharedNode
     [Fact]
     public async Task Imported_CSV_files_are_identical_after_export()
     {
-        // One column per text, with a number in the second row.
+        // One column per text, with a number and a word below it.
         var texts = TestValues.Texts.Where(text => text.Length < 1000).ToList();
         var csv =
             string.Join(',', texts.Select((_, i) => $"c{i}"))
@@ -253,6 +231,8 @@ public sealed class CsvImportTests(SharedNode shared) : IClassFixture<SharedNode
             + string.Join(',', texts.Select(Field))
             + "\r\n"
             + string.Join(',', texts.Select(_ => "42"))
+            + "\r\n"
+            + string.Join(',', texts.Select(_ => "word"))
             + "\r\n";
 
         await ImportAsync(csv);
@@ -261,9 +241,24 @@ public sealed class CsvImportTests(SharedNode shared) : IClassFixture<SharedNode
         (await File.ReadAllTextAsync(Path.Combine(_folder.FullName, "data.csv"))).Should().Be(csv);
 
         static string Field(string text) =>
-            text.Length == 0 || text.AsSpan().IndexOfAny(",\"\r\n\ufeff") >= 0
+            text.Length == 0 || text != text.Trim() || text.AsSpan().IndexOfAny(",\"\r\n\ufeff") >= 0
                 ? $"\"{text.Replace("\"", "\"\"", StringComparison.Ordinal)}\""
                 : text;
+    }
+
+    [Fact]
+    public async Task A_pipe_is_imported_and_the_tool_prints_the_types_that_it_chose()
+    {
+        var command = $"printf 'item;price\\ntea;9,50\\n' | distdb import main /dev/stdin --table {_table} --url {Node.Address}";
+
+        var (preview, import) = (
+            await BashCommand.RunAsync(_folder.FullName, $"{command} --preview"),
+            await BashCommand.RunAsync(_folder.FullName, command)
+        );
+
+        preview.Output.Should().Contain("Would import 1 rows into the new table").And.Contain("tea | 9.5");
+        import.Output.Should().Contain($"Created the table \"{_table}\" (\"item\" TEXT, \"price\" REAL).");
+        (await RowsAsync()).Should().Be("""[["tea",9.5]]""");
     }
 
     /// <returns>The warnings.</returns>

@@ -20,34 +20,16 @@ public sealed class ImportFixtureTests(SharedNode shared) : IClassFixture<Shared
     [MemberData(nameof(Cases))]
     public async Task File_is_imported_like_in_the_console(int number, string file)
     {
-        var (_, type, values, error, warning) = _cases[number];
-        var (database, isCsv) = ($"fixture_{number}", file.EndsWith(".csv", StringComparison.Ordinal));
-        if (isCsv)
-        {
-            (await Node.ExecAsync($"CREATE DATABASE {database}")).IsOk.Should().BeTrue();
-        }
+        var (_, values, error, warning) = _cases[number];
+        var database = $"fixture_{number}";
 
-        if (type is not null)
-        {
-            var columns = string.Join(", ", values!.Keys.Select(column => $"{column} {type}"));
-            (await SendAsync("exec", $"CREATE TABLE imported ({columns})")).IsOk.Should().BeTrue();
-        }
-
-        string[] options = isCsv ? ["--table", "imported"] : [];
-        var result = await FakeCluster.RunToolAsync(["import", database, PathOf(file), "--url", $"{Node.Address}", .. options]);
+        var result = await FakeCluster.RunToolAsync("import", database, PathOf(file), "--url", $"{Node.Address}");
 
         result.ExitCode.Should().Be(error is null ? ExitCode.Success : ExitCode.Failure, result.Error);
         if (error is not null)
         {
             result.Error.Should().ContainEquivalentOf(error);
-            var answer = await SendAsync("query", "SELECT 1 FROM imported");
-            (type is null ? answer.Code : answer.Rows)
-                .Should()
-                .Be(
-                    type is not null ? "[]"
-                    : isCsv ? "sql_error"
-                    : "no_such_database"
-                );
+            (await SendAsync("query", "SELECT 1 FROM imported")).Code.Should().Be("no_such_database");
             return;
         }
 
@@ -62,5 +44,5 @@ public sealed class ImportFixtureTests(SharedNode shared) : IClassFixture<Shared
 
     private static string PathOf(string name) => Repository.PathOf($"tests/Fixtures/imports/{name}");
 
-    private sealed record Case(string File, string? Type, OrderedDictionary<string, string>? Values, string? Error, string? Warning);
+    private sealed record Case(string File, OrderedDictionary<string, string>? Values, string? Error, string? Warning);
 }
