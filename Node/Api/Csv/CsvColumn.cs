@@ -115,6 +115,12 @@ internal sealed class CsvColumn
             throw Refusal(_values.Padded!, "may be a number or a version", $"For numbers, use `type={Name}=REAL`.");
         }
 
+        // As text, the numbers would be compared and sorted letter by letter.
+        if (point.Misfit is not null && comma.Misfit is not null && (point.Stray ?? comma.Stray) is { } stray)
+        {
+            throw Refusal(stray, "is not a number, unlike most of its column", "Correct it.");
+        }
+
         // Lists such as "1,2" are more common than decimal commas in a file whose separator is a comma.
         if (isNumber && numbers == comma && style is { Separator: ',', Point: null })
         {

@@ -8,7 +8,8 @@ namespace DistDb.Node.Api.Csv;
 /// <param name="Columns">The target of each field.</param>
 /// <param name="Header">The header's fields as they are written; null if the file has no header.</param>
 /// <param name="IsPadded">Whether the header has spaces around its names, so that those around the values are padding too.</param>
-internal sealed record CsvLayout(char Separator, IReadOnlyList<CsvTarget> Columns, string[]? Header, bool IsPadded)
+/// <param name="HeaderAdvice">What to do if the line that was taken for the header is something else.</param>
+internal sealed record CsvLayout(char Separator, IReadOnlyList<CsvTarget> Columns, string[]? Header, bool IsPadded, string HeaderAdvice)
 {
     /// <summary>SQLite's limit.</summary>
     private const int ColumnsMax = 2000;
@@ -48,13 +49,17 @@ internal sealed record CsvLayout(char Separator, IReadOnlyList<CsvTarget> Column
                 ),
             ],
             hasHeader ? first.Fields : null,
-            hasHeader && first.IsPadded
+            hasHeader && first.IsPadded,
+            AdviseOnHeader(sample)
         );
     }
 
-    /// <summary>What to do if the first line, which was taken for the header, is something else.</summary>
-    public static string TitleAdvice(long line) =>
-        $"If line {line} is a title, use `skip={line}`. If the file has no header, use `header=false`.";
+    /// <summary>If the first record is not the header, that is probably the first of the widest records below it.</summary>
+    private static string AdviseOnHeader(List<Record> sample)
+    {
+        var skipped = (sample.Skip(1).MaxBy(record => record.Names.Length)?.Line - 1) ?? sample[0].Line;
+        return $"If the header is in line {skipped + 1}, use `skip={skipped}`. If the file has no header, use `header=false`.";
+    }
 
     private static CsvTarget? Find(IReadOnlyList<CsvTarget> table, string name) =>
         table.FirstOrDefault(column => column.Name == name)
@@ -125,7 +130,7 @@ internal sealed record CsvLayout(char Separator, IReadOnlyList<CsvTarget> Column
     private static void CheckHeader(List<Record> sample, IReadOnlyList<CsvTarget> table, bool isCertain)
     {
         var (line, _, names) = sample[0];
-        var advice = TitleAdvice(line);
+        var advice = AdviseOnHeader(sample);
         if (names.Any(name => name.Contains('\0')))
         {
             throw CsvFile.Refusal($"Line {line} contains NUL characters.", "If the file is text in UTF-16, use `encoding=utf-16`.");
@@ -151,7 +156,7 @@ internal sealed record CsvLayout(char Separator, IReadOnlyList<CsvTarget> Column
         {
             throw CsvFile.Refusal(
                 $"Line {line} may not be the header, because {doubt}.",
-                $"{advice} If it is the header, use `header=true`."
+                $"{advice} If line {line} is the header, use `header=true`."
             );
         }
     }

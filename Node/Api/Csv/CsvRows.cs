@@ -92,7 +92,7 @@ internal sealed class CsvRows(CsvSource source, CsvLayout layout) : IDisposable
             throw CsvFile.Refusal(
                 $"Line {_file.Line} has {count} fields, but the {(_headerLine is null ? "table" : "header")} has {_width}.",
                 "Put fields that contain the separator in quotes, or name another one as in `separator=,`. "
-                    + (_headerLine is { } line && _file.Line <= line + 3 ? CsvLayout.TitleAdvice(line) : "")
+                    + (_headerLine is { } line && _file.Line <= line + 10 ? layout.HeaderAdvice : "")
             );
         }
 

@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
 
@@ -7,7 +8,7 @@ namespace DistDb.Node.Api.Csv;
 /// A CSV file whose rows were all checked, and whose columns have their types. That takes a first pass, because the meaning of a field
 /// such as <c>01/02/2026</c> can depend on the last row.
 /// </summary>
-internal sealed class CsvTable
+internal sealed partial class CsvTable
 {
     private readonly CsvSource _source;
     private readonly CsvColumn[] _columns;
@@ -22,6 +23,7 @@ internal sealed class CsvTable
         CsvValues[] values = [.. targets.Select(_ => new CsvValues(options))];
         Key = table.Count == 0 ? options.Key : null;
         KeyColumn = targets.ToList().FindIndex(target => target.Name.Equals(Key, StringComparison.OrdinalIgnoreCase));
+        var total = 0L;
         using var rows = Open();
         while (rows.Read())
         {
@@ -39,10 +41,19 @@ internal sealed class CsvTable
                 }
             }
 
+            total = rows.TryGet(0, out var first, out _) && !targets[0].IsChosen && TotalLabel().IsMatch(first) ? rows.Line : 0;
             if (++RowCount % 1024 == 0)
             {
                 onProgress(rows.Position);
             }
+        }
+
+        if (total > 0 && RowCount > 2 && values.Any(one => one.HasNumber))
+        {
+            throw CsvFile.Refusal(
+                $"Line {total} looks like a row of totals, which would be counted twice.",
+                $"Remove that line. If it is an ordinary row, use `type={targets[0].Name}=TEXT`."
+            );
         }
 
         // Programs write all numbers of a file alike, so one column can settle the meaning of another.
@@ -114,4 +125,7 @@ internal sealed class CsvTable
 
         return rows.Line;
     }
+
+    [GeneratedRegex(@"^ *((grand )?totals?|sum):? *\z", RegexOptions.IgnoreCase)]
+    private static partial Regex TotalLabel();
 }

@@ -168,11 +168,6 @@ internal sealed class CsvValues(CsvOptions options)
 
     private bool AddNumber(ReadOnlySpan<char> text, long line)
     {
-        if (WithPoint.Misfit is not null && WithComma.Misfit is not null)
-        {
-            return false;
-        }
-
         var withPoint = WithPoint.Add(text, line, stackalloc char[CsvNumber.CharsMax], out var number);
         var withComma = WithComma.Add(text, line, stackalloc char[CsvNumber.CharsMax], out var other);
         if (withPoint && withComma && !number.Plain.SequenceEqual(other.Plain))
@@ -213,12 +208,21 @@ internal sealed class CsvValues(CsvOptions options)
     /// <summary>What the fields are as numbers with one decimal separator.</summary>
     internal sealed class Numbers(char point, CsvOptions options)
     {
+        /// <summary>A column that has this many more other fields than numbers is text, and is not examined further.</summary>
+        private const int LeadMin = -3;
+
+        private long _lead = (options.Point ?? point) == point ? 0 : LeadMin - 1;
         private char _currency;
 
         public char Point => point;
 
         /// <summary>The first field that is no such number, or has another currency than the earlier ones.</summary>
         public CsvField? Misfit { get; private set; } = (options.Point ?? point) == point ? null : new(0, "");
+
+        /// <summary>
+        /// The first misfit, if it is probably a remark among numbers. Among integers, <c>12a</c> is rather a house number.
+        /// </summary>
+        public CsvField? Stray => _lead > 0 && !HasCode && (HasDecimals || Misfit?.Text.Any(char.IsAsciiDigit) == false) ? Misfit : null;
 
         /// <summary>The first integer that SQLite would round.</summary>
         public CsvField? TooLarge { get; private set; }
@@ -238,15 +242,17 @@ internal sealed class CsvValues(CsvOptions options)
         {
             number = default;
             if (
-                Misfit is not null
+                _lead < LeadMin
                 || !CsvNumber.TryRead(text, point, buffer, out number)
                 || (number.Currency != 0 && _currency != 0 && number.Currency != _currency)
             )
             {
                 Misfit ??= new(line, text.ToString());
+                _lead = Math.Max(_lead - 1, LeadMin - 1);
                 return false;
             }
 
+            _lead++;
             _currency = number.Currency == 0 ? _currency : number.Currency;
             TooLarge ??= number.IsTooLarge ? new(line, text.ToString()) : null;
             Real ??= number.IsInteger ? null : new(line, text.ToString());

@@ -72,6 +72,7 @@ public sealed class CsvTableTests : IDisposable
     [InlineData("$5|€5")]
     [InlineData("5%")]
     [InlineData("1|true")]
+    [InlineData("1|2|12a")]
     [InlineData("yes|no|n/a")]
     [InlineData("2026-01-31T10:00:00Z")]
     public void Values_that_only_look_like_numbers_stay_as_they_are(string fields) =>
@@ -102,6 +103,8 @@ public sealed class CsvTableTests : IDisposable
     [InlineData("DATE", "2026-02-30", "is not a date")]
     [InlineData("DATE", "46053", "is not a date")]
     [InlineData(null, "9.50|#N/A", "Line 3*`null=#N/A`")]
+    [InlineData(null, "9.50|about 3.00|1.25", "Line 3, column \"v\": \"about 3.00\" is not a number")]
+    [InlineData(null, "1|2|unknown", "Line 4, column \"v\": \"unknown\" is not a number")]
     [InlineData(null, "1.9|1.10", "\"1.10\" may be a number or a version")]
     [InlineData(null, "01/02/2026", "has two meanings")]
     public void A_value_that_does_not_fit_is_named(string? type, string fields, string error, string options = "") =>
@@ -109,11 +112,13 @@ public sealed class CsvTableTests : IDisposable
 
     [Theory]
     [InlineData("a;b, c\nx;9,50\n", "may be , or ;")]
-    [InlineData("Sales,,\nname,city,n\nAnn,Bonn,1\n", "If line 1 is a title, use `skip=1`")]
+    [InlineData("Sales,,\nname,city,n\nAnn,Bonn,1\n", "`skip=1`")]
     [InlineData("Sales\nname;n\nAnn;1\n", "`skip=1`")]
     [InlineData("Customers, March\nname,city\nAnn,Bonn\n", "line 2 looks like one*`skip=1`")]
     [InlineData("Shop,Bonn\nname,n\nAnn,1\n", "line 2 looks like one")]
     [InlineData("1,Ann\n2,Bob\n", "contains the value \"1\"*`header=false`")]
+    [InlineData("Sales\nMarch\n\nname,n\nAnn,1\nBob,2\n", "`skip=3`")]
+    [InlineData("item,n\ntea,1\ncake,2\nTotal,3\n", "Line 4 looks like a row of totals")]
     [InlineData("a,A\n1,2\n", "the name \"a\" twice")]
     [InlineData("a,b\n1,2\na,b\n", "Line 3 repeats the header")]
     [InlineData("a,b\n\"x\ny\",2\n\n1\n", "Line 5 has 1 fields")]

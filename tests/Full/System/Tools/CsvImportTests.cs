@@ -223,12 +223,14 @@ public sealed class CsvImportTests(SharedNode shared) : IClassFixture<SharedNode
     [Fact]
     public async Task Imported_CSV_files_are_identical_after_export()
     {
-        // One column per text, with a number and a word below it.
+        // One column per text, with a number and words below it.
         var texts = TestValues.Texts.Where(text => text.Length < 1000).ToList();
         var csv =
             string.Join(',', texts.Select((_, i) => $"c{i}"))
             + "\r\n"
             + string.Join(',', texts.Select(Field))
+            + "\r\n"
+            + string.Join(',', texts.Select(_ => "word"))
             + "\r\n"
             + string.Join(',', texts.Select(_ => "42"))
             + "\r\n"
