@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using DistDb.Node.Platform;
 
 namespace DistDb.Tools;
@@ -5,7 +6,7 @@ namespace DistDb.Tools;
 /// <summary>
 /// The file <c>.env</c> in the working directory. It has the settings that neither the command line nor the environment has.
 /// </summary>
-internal static class EnvironmentFile
+internal static partial class EnvironmentFile
 {
     private const string Name = ".env";
     private const string FileSuffix = "_FILE";
@@ -35,19 +36,44 @@ internal static class EnvironmentFile
                 );
             }
 
-            foreach (var (name, value) in DotNetEnv.Env.NoEnvVars().NoClobber().Load().Where(pair => !IsOverridden(pair.Key)).ToList())
+            var text = string.Join('\n', File.ReadLines(Name).Where(IsUsable));
+            foreach (var (name, value) in Parse(text).Where(pair => !IsOverridden(pair.Key)).ToList())
             {
                 Environment.SetEnvironmentVariable(name, value);
                 Loaded.Add(name);
             }
         }
-        catch (Exception e) when (e is not ToolException)
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // The parser's message quotes the file, which may contain secrets.
-            var reason = e is IOException or UnauthorizedAccessException ? e.Message : "Each line must have the form NAME=value.";
-            throw new ToolException($"The file {Name} cannot be read. {reason}", ExitCode.Failure);
+            throw new ToolException($"The file {Name} cannot be read. {e.Message}", ExitCode.Failure);
         }
     }
+
+    private static IEnumerable<KeyValuePair<string, string>> Parse(string text) =>
+        DotNetEnv.Env.LoadContents(text, DotNetEnv.Env.NoEnvVars().NoClobber());
+
+    /// <summary>Other programs share the file, and each has its own syntax. So only a line with one of our settings must be valid.</summary>
+    private static bool IsUsable(string line, int index)
+    {
+        try
+        {
+            return Parse(line).Any();
+        }
+        catch (Superpower.ParseException)
+        {
+            // The parser's message quotes the line, which may contain a secret.
+            return OwnLine().IsMatch(line)
+                ? throw new ToolException(
+                    $"The setting in line {index + 1} of {Name} is invalid. Nothing was done; write it as NAME=value, and put the "
+                        + "value in double quotes if it contains an apostrophe.",
+                    ExitCode.Failure
+                )
+                : false;
+        }
+    }
+
+    [GeneratedRegex(@"^\W*(\w+\s+)?(DISTDB|AWS|OTEL)_", RegexOptions.IgnoreCase)]
+    private static partial Regex OwnLine();
 
     /// <summary>
     /// Whether the environment has a setting. A secret has two variables, such as DISTDB_TOKEN and DISTDB_TOKEN_FILE, and either counts.

@@ -71,6 +71,10 @@ internal static class ToolConsole
 
     private static string Cut(string text) => text.Length <= ValueCharactersMax ? text : text[..(ValueCharactersMax - 1)] + "…";
 
+    /// <summary>Like <see cref="Printable"/>, but keeps line breaks and tabs.</summary>
+    public static string PrintableLines(string text) =>
+        string.Join('\n', text.Replace("\r\n", "\n").Split('\n').Select(line => string.Join('\t', line.Split('\t').Select(Printable))));
+
     /// <summary>Escapes control characters, so that data cannot control the terminal.</summary>
     public static string Printable(string text)
     {

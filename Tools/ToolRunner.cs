@@ -36,6 +36,7 @@ internal static class ToolRunner
                 var cancellation = interrupt.Token;
                 try
                 {
+                    VariableNames.Check(parsed);
                     return await run(parsed, cancellation);
                 }
                 catch (ToolException e)
@@ -54,6 +55,10 @@ internal static class ToolRunner
                 {
                     var exitCode = e.Code == DistDbException.Unreachable ? ExitCode.Unreachable : ExitCode.Failure;
                     return Fail(parsed, ApiAdvice.ForTools(e), exitCode);
+                }
+                catch (Exception e) when (e is IOException or InvalidDataException)
+                {
+                    return Fail(parsed, $"{e.Message.TrimEnd('.')}.", ExitCode.Failure);
                 }
                 catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
                 {
@@ -171,7 +176,7 @@ internal static class ToolRunner
 
     private static int Fail(ParseResult parsed, string message, int exitCode)
     {
-        parsed.InvocationConfiguration.Error.WriteLine($"distdb: {message}");
+        parsed.InvocationConfiguration.Error.WriteLine($"distdb: {ToolConsole.PrintableLines(message)}");
         return exitCode;
     }
 }

@@ -10,27 +10,6 @@ internal static class Utf8Text
     public static StreamReader Open(Stream stream) =>
         new(stream, new UTF8Encoding(encoderShouldEmitUTF8Identifier: true, throwOnInvalidBytes: true));
 
-    /// <summary>
-    /// Opens a file so that each character is one byte of its UTF-8. Text then reaches SQLite unchanged, even if it is invalid.
-    /// </summary>
-    /// <exception cref="IOException">The file cannot be read.</exception>
-    public static StreamReader OpenBytes(string path)
-    {
-        var file = File.OpenRead(path);
-        var start = new byte[3];
-        var length = file.ReadAtLeast(start, start.Length, throwOnEndOfStream: false);
-        var (encoding, mark) = start.AsSpan(0, length) switch
-        {
-            [0xef, 0xbb, 0xbf] => (null, 3),
-            [0xff, 0xfe, ..] => (Encoding.Unicode, 2),
-            [0xfe, 0xff, ..] => (Encoding.BigEndianUnicode, 2),
-            _ => ((Encoding?)null, 0),
-        };
-        file.Position = mark;
-        var bytes = encoding is null ? file : Encoding.CreateTranscodingStream(file, encoding, Encoding.UTF8);
-        return new(bytes, Encoding.Latin1, detectEncodingFromByteOrderMarks: false);
-    }
-
     /// <inheritdoc cref="Open(Stream)"/>
     /// <exception cref="IOException">The file cannot be read.</exception>
     public static StreamReader Open(string path) => Open(File.OpenRead(path));

@@ -94,6 +94,9 @@ internal abstract class HostSystem
     /// <summary>Makes the standard input and output of this process UTF-8.</summary>
     public virtual void UseUtf8Console() { }
 
+    /// <summary>Opens the terminal on the standard input. While the process is a background job, reads throw IOException.</summary>
+    public virtual TextReader OpenTerminal() => Console.In;
+
     /// <summary>
     /// Returns a certificate, whose key was read from a file, in a form that a TLS server can use. That of Windows rejects a key that
     /// exists only in this process.

@@ -38,6 +38,9 @@ internal static partial class LibC
     [LibraryImport("libc", EntryPoint = "nice")]
     public static partial int Nice(int increment);
 
+    [LibraryImport("libc", EntryPoint = "signal")]
+    public static partial nint SetSignalHandler(int signal, nint handler);
+
     [LibraryImport("libc", EntryPoint = "umask")]
     public static partial uint SetFileModeMask(uint mask);
 

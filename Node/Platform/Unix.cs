@@ -89,6 +89,15 @@ internal class Unix : HostSystem
         _ = LibC.SetFileModeMask(GroupAndOthers);
     }
 
+    public override TextReader OpenTerminal()
+    {
+        // By default, the system suspends a background job that reads. Console.In would also change the settings of the terminal.
+        const int TerminalInputSignal = 21;
+        const nint Ignore = 1;
+        _ = LibC.SetSignalHandler(TerminalInputSignal, Ignore);
+        return new StreamReader(new FileStream(new SafeFileHandle(0, ownsHandle: false), FileAccess.Read, bufferSize: 0));
+    }
+
     public override long? CountOpenFiles() =>
         Directory.Exists(DescriptorFolder) ? Directory.EnumerateFileSystemEntries(DescriptorFolder).LongCount() : null;
 

@@ -47,6 +47,11 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive,
             );
         }
 
+        if (File.Exists(path) && !IsRegular(new(path)))
+        {
+            throw new ToolException($"{path} is not a regular file. Nothing was written; choose another name.", ExitCode.WrongUsage);
+        }
+
         var part = path + ".part";
 
         // Unencrypted data must never be in the target directory, but the check needs it in a file.
@@ -131,6 +136,25 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive,
         return DigestOf(response) is { } wanted && !hash.GetHashAndReset().AsSpan().SequenceEqual(wanted)
             ? throw new IOException("the data was damaged in transit: its digest does not match")
             : bytes;
+    }
+
+    /// <summary>.NET does not report the type of a file, but pipes and devices have no length, and cannot be truncated.</summary>
+    private static bool IsRegular(FileInfo file)
+    {
+        try
+        {
+            if (file is { LinkTarget: null, Length: 0 })
+            {
+                using var stream = file.Open(FileMode.Open, FileAccess.ReadWrite);
+                stream.SetLength(0);
+            }
+
+            return file.LinkTarget is null;
+        }
+        catch (Exception e) when (e is IOException or NotSupportedException or UnauthorizedAccessException)
+        {
+            return false;
+        }
     }
 
     /// <summary>The SHA-256 digest of the body from the headers (RFC 9530); null if the node sent none.</summary>

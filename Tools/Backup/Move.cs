@@ -131,7 +131,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
             await source.StepAsync(new(MoveRequest.Commit, id, Tokens: arrival.Tokens), cancellation);
             foreach (var warning in arrival.Warnings)
             {
-                await notes.WriteLineAsync($"Warning: {warning}");
+                await notes.WriteLineAsync($"Warning: {ToolConsole.Printable(warning)}");
             }
         }
         catch (Exception e) when (e is NodeFailure or ToolException or OperationCanceledException)

@@ -105,7 +105,7 @@ internal sealed class Replay(
 
         foreach (var warning in report.Warnings)
         {
-            await console.Error.WriteLineAsync($"Warning: {warning}");
+            await console.Error.WriteLineAsync($"Warning: {ToolConsole.Printable(warning)}");
         }
 
         if (target.IsLast && end is not null && results is [var first, ..] && first.DescribeMissingWrites(end) is { } missing)

@@ -167,7 +167,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
     {
         foreach (var warning in _selector.Warnings)
         {
-            await console.Error.WriteLineAsync($"Warning: {warning}");
+            await console.Error.WriteLineAsync($"Warning: {ToolConsole.Printable(warning)}");
         }
 
         _selector.Warnings.Clear();
@@ -275,7 +275,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
             _tokens = WithTokens ? TokenFile.Read(_folder.FullName) ?? throw new InvalidDataException("It has no tokens.") : null;
             foreach (var warning in replay is null ? report.Warnings : [])
             {
-                await console.Error.WriteLineAsync($"Warning: {warning}");
+                await console.Error.WriteLineAsync($"Warning: {ToolConsole.Printable(warning)}");
             }
 
             foreach (var (database, reason) in report.Failures)

@@ -24,11 +24,8 @@ internal static class SqlImport
         CancellationToken cancellation
     )
     {
-        using var script = Utf8Text.OpenBytes(scriptPath);
+        using var script = await ScriptReader.OpenAsync(File.OpenRead(scriptPath), cancellation);
         var read = 0L;
-
-        // Our own dumps need not be a transaction, whose missing end would show that the file was cut off.
-        var lacksEnd = IsOwnDump(scriptPath);
         using var connection = PlainSqlite.Open(path, extensions: extensions);
         PlainSqlite.Run(connection, "PRAGMA synchronous = OFF");
         PlainSqlite.Run(connection, "PRAGMA journal_mode = MEMORY");
@@ -40,7 +37,6 @@ internal static class SqlImport
         {
             read += statement.Text.Length;
             onProgress(read);
-            lacksEnd &= !statement.Text.StartsWith(SqlDump.LastStatement, StringComparison.Ordinal);
             try
             {
                 if (ScriptReader.IsCommand(statement.Text))
@@ -54,7 +50,7 @@ internal static class SqlImport
                     (object? _, int action, string? table, string? _, string? _, string? _) => Authorize((AuthorizerAction)action, table),
                     null
                 );
-                Run(connection.Handle!, Encoding.Latin1.GetBytes(statement.Text));
+                Run(connection.Handle!, Encoding.UTF8.GetBytes(statement.Text));
             }
             catch (SqliteException e)
             {
@@ -72,25 +68,6 @@ internal static class SqlImport
         {
             throw new ToolException("The file ends within a transaction and may be incomplete. Nothing was imported.", ExitCode.Failure);
         }
-
-        if (lacksEnd)
-        {
-            throw new ToolException(
-                $"The dump is incomplete: its last statement, {SqlDump.LastStatement}, is missing. Nothing was imported; dump the database "
-                    + "again.",
-                ExitCode.Failure
-            );
-        }
-    }
-
-    private static bool IsOwnDump(string scriptPath)
-    {
-        using var script = Utf8Text.OpenBytes(scriptPath);
-
-        // Longer than the first line of a dump. That of another file may be as long as the file.
-        var start = new char[256];
-        var line = new string(start, 0, script.ReadBlock(start)).Split('\r', '\n')[0];
-        return line.StartsWith('-') && line.EndsWith(SqlDump.Signature, StringComparison.Ordinal);
     }
 
     private static int Authorize(AuthorizerAction action, string? table) =>

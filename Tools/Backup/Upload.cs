@@ -66,7 +66,7 @@ internal sealed class Upload(ConnectionSettings settings, InvocationConfiguratio
 
             foreach (var warning in answer.Warnings ?? [])
             {
-                await console.Error.WriteLineAsync($"Warning: {warning}");
+                await console.Error.WriteLineAsync($"Warning: {ToolConsole.Printable(warning)}");
             }
         }
         catch (NodeFailure e) when (e is { Code: DistDbException.Unreachable, MayHaveBeenExecuted: true })

@@ -21,7 +21,7 @@ internal static partial class MigrationSections
     }
 
     /// <summary>Whether a file was written for dbmate or goose.</summary>
-    public static bool HasMarkers(string text) => text.Split('\n').Any(Marker().IsMatch);
+    public static bool HasMarkers(string text) => LineEnd().Split(text).Any(Marker().IsMatch);
 
     /// <summary>Returns the statements of the "up" sections of dbmate and goose, or all of a file without sections.</summary>
     /// <param name="text">The file's content.</param>
@@ -32,7 +32,7 @@ internal static partial class MigrationSections
         List<ScriptStatement> statements = [];
         int? suspect = null;
         var hasUp = false;
-        foreach (var (index, line) in text.Split('\n').Index())
+        foreach (var (index, line) in LineEnd().Split(text).Index())
         {
             var marker = Marker().Match(line).Groups["name"].Value.ToUpperInvariant();
             if (marker is "UP" or "DOWN" or "STATEMENTEND")
@@ -60,14 +60,14 @@ internal static partial class MigrationSections
             hasUp |= ForeignUp().IsMatch(line);
 
             // The splitter gets each line break, because it counts the lines.
-            foreach (var (position, part) in (section == Section.Down ? "\n" : line + "\n").Split(Breakpoint).Index())
+            foreach (var (position, part) in (section == Section.Down ? "\n" : line).Split(Breakpoint).Index())
             {
                 if (position > 0)
                 {
                     EndStatement();
                 }
 
-                statements.AddRange(splitter.Add(part));
+                statements.AddRange(splitter.AddLine(part));
             }
         }
 
@@ -82,6 +82,9 @@ internal static partial class MigrationSections
 
         void EndStatement() => statements.AddRange(splitter.End() is { } rest ? [rest] : []);
     }
+
+    [GeneratedRegex(@"(?<=\n|\r(?!\n))")]
+    private static partial Regex LineEnd();
 
     [GeneratedRegex(@"^\s*--\s*(migrate:(?<name>up|down)\b|\+goose\s+(?<name>.*\S))", RegexOptions.IgnoreCase)]
     private static partial Regex Marker();

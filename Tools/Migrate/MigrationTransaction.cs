@@ -75,7 +75,7 @@ internal sealed class MigrationTransaction
         // Files that were applied are not checked, because they cannot be changed.
         foreach (var step in _steps)
         {
-            if (ForeignCounters.FindRefusal(step.Statement.Text) is { } refusal)
+            if (TypedSql.FindRefusal(step.Statement.Text) is { } refusal)
             {
                 throw new MigrationException($"{step.Place}: {refusal}");
             }

@@ -30,6 +30,8 @@ internal static class NodeCommand
               distdb master 2
               distdb node 1 2
               distdb node 2 2
+
+            SQL that you type into the terminal of a node runs as in "distdb shell".
             """
         )
         {
@@ -37,7 +39,7 @@ internal static class NodeCommand
         };
         var options = new NodeOptions();
         options.AddTo(command);
-        command.SetAction((parsed, token) => RunAsync(() => options.Read(parsed, new(0), parsed.GetValue(count)), token));
+        command.SetAction((parsed, token) => RunAsync(parsed, () => options.Read(parsed, new(0), parsed.GetValue(count)), token));
         return command;
     }
 
@@ -51,6 +53,7 @@ internal static class NodeCommand
         command.SetAction(
             (parsed, token) =>
                 RunAsync(
+                    parsed,
                     () =>
                     {
                         var (node, n) = (parsed.GetValue(id), parsed.GetValue(count));
@@ -93,14 +96,17 @@ internal static class NodeCommand
         };
 
     /// <summary>Runs a node until it stops. Exit code 0 after a normal shutdown, 1 if it failed, 2 if a setting is invalid.</summary>
-    private static async Task<int> RunAsync(Func<NodeSettings> read, CancellationToken cancellationToken)
+    private static async Task<int> RunAsync(ParseResult parsed, Func<NodeSettings> read, CancellationToken cancellationToken)
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, LaunchedNode.Attach());
         try
         {
-            return await NodeProcess.RunAsync(read(), stop.Token);
+            VariableNames.Check(parsed);
+            var settings = read();
+            NodeTerminal.Start(settings, cancellationToken);
+            return await NodeProcess.RunAsync(settings, stop.Token);
         }
-        catch (SettingsException e)
+        catch (Exception e) when (e is SettingsException or ToolException)
         {
             await Console.Error.WriteLineAsync(e.Message);
             return 2;

@@ -5,39 +5,42 @@ using DistDb.Node.Api.Query;
 
 namespace DistDb.Tools.Shell;
 
-/// <summary>Prints rows as CSV in the nodes' format.</summary>
-internal sealed class CsvPrinter(TextWriter output) : RowsPrinter(output)
+/// <summary>Prints rows as CSV in the nodes' format, or as a list, which has the same fields without quotes.</summary>
+internal sealed class CsvPrinter(ShellOutput output) : RowsPrinter(output.Writer)
 {
     private readonly ArrayBufferWriter<byte> _buffer = new();
-    private bool _hasNames;
 
-    public override void End()
+    public override void Begin(IReadOnlyList<string> columns)
     {
-        var csv = new CsvRowsWriter(_buffer);
-        ShowNames(csv);
-        Flush();
-    }
-
-    protected override void Take(SqlValue[] row)
-    {
-        var csv = new CsvRowsWriter(_buffer);
-        ShowNames(csv);
-        csv.Write(row);
-        Flush();
-    }
-
-    private void ShowNames(CsvRowsWriter csv)
-    {
-        if (!_hasNames)
+        if (output.HasHeaders)
         {
-            _hasNames = true;
-            csv.Begin(Columns);
+            Take([.. columns.Select(SqlValue.From)]);
         }
     }
 
-    private void Flush()
+    public override void End() { }
+
+    protected override void Take(SqlValue[] row)
     {
-        Output.Write(Encoding.UTF8.GetString(_buffer.WrittenSpan));
+        var separator = output.ColumnSeparator;
+        var line =
+            output.Mode != OutputMode.Csv ? string.Join(separator, row.Select(CsvRowsWriter.FieldOf))
+            : separator == "," ? Format(row)
+            : string.Join(separator, row.Select(Quote));
+        output.Write(line + output.RowSeparator);
+    }
+
+    private string Quote(SqlValue value)
+    {
+        var field = value.Kind == SqlValueKind.Null ? "" : Format([value]);
+        return field.Contains(output.ColumnSeparator, StringComparison.Ordinal) && field is not ['"', ..] ? $"\"{field}\"" : field;
+    }
+
+    /// <summary>Returns a line of CSV without its CRLF.</summary>
+    private string Format(SqlValue[] row)
+    {
         _buffer.ResetWrittenCount();
+        new CsvRowsWriter(_buffer).Write(row);
+        return Encoding.UTF8.GetString(_buffer.WrittenSpan[..^2]);
     }
 }

@@ -44,17 +44,27 @@ internal sealed class DumpSchema
 
     private readonly Dictionary<string, SqlValue[][]> _columns;
 
-    private DumpSchema(IReadOnlyList<DumpObject> objects, Dictionary<string, SqlValue[][]> columns, IReadOnlyList<string> own)
+    private DumpSchema(
+        IReadOnlyList<DumpObject> objects,
+        Dictionary<string, SqlValue[][]> columns,
+        IReadOnlyList<string> own,
+        HashSet<string>? names
+    )
     {
         _columns = columns;
         Objects = objects;
         HasSequences = own.Contains("sqlite_sequence");
         HasStatistics = own.Contains("sqlite_stat1");
-        VirtualTables = [.. objects.Where(o => o is { Type: "table", IsVirtual: true })];
-        StoredTables = [.. objects.Where(o => o is { Type: "table", IsVirtual: false } && !VirtualTables.Any(v => Owns(v, o)))];
+        Chosen = [.. objects.Where(o => names?.Contains(o.Name) != false)];
+        DumpObject[] virtualTables = [.. objects.Where(o => o.IsVirtual)];
+        VirtualTables = [.. Chosen.Where(o => o.IsVirtual)];
+        StoredTables = [.. Chosen.Where(o => o is { Type: "table", IsVirtual: false } && !virtualTables.Any(v => Owns(v, o)))];
     }
 
     public IReadOnlyList<DumpObject> Objects { get; }
+
+    /// <summary>The objects to dump, to which <see cref="StoredTables"/> and <see cref="VirtualTables"/> are limited too.</summary>
+    public IReadOnlyList<DumpObject> Chosen { get; }
 
     public IReadOnlyList<DumpObject> StoredTables { get; }
 
@@ -66,8 +76,23 @@ internal sealed class DumpSchema
     /// <summary>Whether the database has ANALYZE statistics.</summary>
     public bool HasStatistics { get; }
 
-    public static async Task<DumpSchema> ReadAsync(ShellSession session, CancellationToken cancellation)
+    /// <param name="patterns">LIKE patterns for the names of the objects to dump; none for all.</param>
+    /// <exception cref="ShellException">A pattern matches nothing.</exception>
+    public static async Task<DumpSchema> ReadAsync(ShellSession session, string[] patterns, CancellationToken cancellation)
     {
+        HashSet<string>? names = patterns is [] ? null : [];
+        foreach (var pattern in patterns)
+        {
+            var found = await session.QueryAsync($@"{ObjectsSql} AND m.name LIKE ? ESCAPE '\'", cancellation, pattern);
+            names!.UnionWith(
+                found.Count > 0
+                    ? found.Select(row => Read(row).Name)
+                    : throw new ShellException(
+                        $"Nothing matches {pattern}, so nothing was dumped. To dump to a file, run .once FILE first."
+                    )
+            );
+        }
+
         var objects = await session.QueryAsync($"{ObjectsSql} ORDER BY m.rowid", cancellation);
         var columns = await session.QueryAsync(ColumnsSql, cancellation);
         var own = await session.QueryAsync(
@@ -79,7 +104,8 @@ internal sealed class DumpSchema
             columns
                 .GroupBy(row => row[0].Text)
                 .ToDictionary(group => group.Key, group => group.ToArray(), StringComparer.OrdinalIgnoreCase),
-            [.. own.Select(row => row[0].Text)]
+            [.. own.Select(row => row[0].Text)],
+            names
         );
     }
 

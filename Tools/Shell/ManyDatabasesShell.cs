@@ -10,10 +10,9 @@ namespace DistDb.Tools.Shell;
 /// Writes are refused, because nothing would record in which databases they have succeeded.
 /// </summary>
 /// <param name="databases">The databases.</param>
-/// <param name="mode">The output format.</param>
 /// <param name="output">Output for results.</param>
 /// <param name="errors">Output for everything else.</param>
-internal sealed class ManyDatabasesShell(MatchingDatabases databases, OutputMode mode, TextWriter output, TextWriter errors)
+internal sealed class ManyDatabasesShell(MatchingDatabases databases, ShellOutput output, TextWriter errors)
 {
     /// <summary>Enough to hide the round trips. The results of so many databases can wait in memory.</summary>
     private const int ReadAheadMax = 16;
@@ -48,6 +47,7 @@ internal sealed class ManyDatabasesShell(MatchingDatabases databases, OutputMode
             }
         }
 
+        output.Close();
         return ExitCode.Success;
     }
 
@@ -56,7 +56,7 @@ internal sealed class ManyDatabasesShell(MatchingDatabases databases, OutputMode
 
     private async Task<List<(string Database, string Error)>> PrintAsync(string sql, List<string> names, CancellationToken cancellation)
     {
-        var printer = RowsPrinter.Create(mode, output, ToolConsole.Create(output).Profile.Out.IsTerminal);
+        var printer = output.CreatePrinter();
         List<(string, string)> failures = [];
         (string Database, IReadOnlyList<string> Columns)? first = null;
         Queue<(string, Task<(QueryRows? Result, DistDbException? Failure)>)> running = [];
@@ -107,7 +107,7 @@ internal sealed class ManyDatabasesShell(MatchingDatabases databases, OutputMode
             printer.End();
         }
 
-        await output.FlushAsync(cancellation);
+        output.EndCommand();
         return failures;
     }
 

@@ -19,6 +19,15 @@ internal enum OutputMode
 
     /// <summary>One value per line, for wide rows.</summary>
     Line,
+
+    /// <summary>One row per line, with a separator between the values and without quotes.</summary>
+    List,
+
+    /// <summary>A list whose separator is a tab.</summary>
+    Tabs,
+
+    /// <summary>A workbook with a sheet for each result. It is not text, so only an option can choose it.</summary>
+    Xlsx,
 }
 
 /// <summary>Prints the rows of a result as they arrive. Call <see cref="End"/> after the last row.</summary>
@@ -31,19 +40,8 @@ internal abstract class RowsPrinter(TextWriter output)
 
     protected TextWriter Output => output;
 
-    /// <param name="isTerminal">Whether the output is a terminal; long values are then truncated.</param>
-    public static RowsPrinter Create(OutputMode mode, TextWriter output, bool isTerminal) =>
-        mode switch
-        {
-            OutputMode.Auto or OutputMode.Table => new TablePrinter(output, isTerminal, wraps: mode == OutputMode.Table),
-            OutputMode.Json => new JsonPrinter(output),
-            OutputMode.Csv => new CsvPrinter(output),
-            OutputMode.Line => new LinePrinter(output, cuts: false),
-            _ => throw new ArgumentOutOfRangeException(nameof(mode), mode, null),
-        };
-
     /// <summary>Sets the columns, before the first row.</summary>
-    public void Begin(IReadOnlyList<string> columns) => Columns = columns;
+    public virtual void Begin(IReadOnlyList<string> columns) => Columns = columns;
 
     public void Add(SqlValue[] row)
     {

@@ -1,6 +1,9 @@
+using System.Buffers;
+using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using System.Text;
 using DistDb.Data.Core;
+using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Database.Statements;
 
 namespace DistDb.Tools.Shell;
@@ -11,8 +14,23 @@ namespace DistDb.Tools.Shell;
 /// </summary>
 internal static class ScriptReader
 {
+    /// <summary>The size of a read. Longer lines are passed on in pieces, because a whole dump can be one line.</summary>
+    private const int PieceLength = 65_536;
+
+    /// <summary>Opens a script in UTF-8, or in the encoding of its byte order mark.</summary>
+    /// <param name="stream">The script, which may be a pipe; closed with the reader.</param>
+    /// <exception cref="InvalidDataException">It is the file of another program.</exception>
+    public static async Task<TextReader> OpenAsync(Stream stream, CancellationToken cancellation)
+    {
+        var pipe = PipeReader.Create(stream, new(bufferSize: PieceLength));
+        var start = (await pipe.ReadAsync(cancellation).AsTask().WaitAsync(cancellation)).Buffer;
+        var refusal = ForeignScript.FindRefusal(start.ToArray());
+        pipe.AdvanceTo(start.Start);
+        return refusal is null ? Utf8Text.Open(pipe.AsStream()) : throw new InvalidDataException(refusal);
+    }
+
     /// <summary>Reads the statements and commands one by one; the last statement may lack its semicolon.</summary>
-    /// <exception cref="InvalidDataException">The text is not valid UTF-8, or has a word from <see cref="ForeignCounters"/>. The
+    /// <exception cref="InvalidDataException">The text is not valid UTF-8, lacks a quote, or is refused by <see cref="TypedSql"/>. The
     /// message contains the line number.</exception>
     public static async IAsyncEnumerable<ScriptStatement> ReadAsync(
         TextReader reader,
@@ -20,23 +38,33 @@ internal static class ScriptReader
     )
     {
         var splitter = new StatementSplitter();
-        var number = 0;
+        var isLineStart = true;
         bool? isDump = null;
         await foreach (var line in ReadLinesAsync(reader, cancellation))
         {
-            number++;
-            if (splitter.IsBetween && IsCommand(line))
+            var isCommand = isLineStart && splitter.IsBetween && IsCommand(line);
+            isLineStart = line[^1] is '\r' or '\n';
+            if (isCommand)
             {
-                // Only to count the line.
-                _ = splitter.Add("\n").Count();
-                yield return new(line.Trim(), number);
-                continue;
+                yield return new(line.Trim(), splitter.Line);
             }
 
-            foreach (var statement in splitter.Add(line))
+            // Of a command, the splitter only counts the line.
+            foreach (var statement in splitter.AddLine(isCommand ? "\n" : line))
             {
                 yield return Check(statement);
             }
+
+            // After a missing quote, the rest of the file is one statement.
+            if (splitter.Pending.Length > HttpLimits.BodyBytesLimit)
+            {
+                throw Unfinished($"is longer than the {HttpLimits.BodyBytesLimit >> 20} MiB that a node can accept");
+            }
+        }
+
+        if (splitter.Pending.IsQuoted)
+        {
+            throw Unfinished("ends within quotes");
         }
 
         if (splitter.End() is { } rest)
@@ -44,11 +72,17 @@ internal static class ScriptReader
             yield return Check(rest);
         }
 
+        InvalidDataException Unfinished(string problem) =>
+            new(
+                $"line {splitter.Pending.Line}: The statement {problem}, so it was not executed. Check whether the closing quote of a "
+                    + $"value in line {splitter.LongQuoteLine ?? splitter.Line} is missing."
+            );
+
         ScriptStatement Check(ScriptStatement statement)
         {
             // Dumps of SQLite begin in this way, and must load whatever their types are.
             isDump ??= Pragma.Parse(statement.Text) is { Name: Pragma.ForeignKeys, Argument: not null, IsOn: false };
-            return isDump == false && ForeignCounters.FindRefusal(statement.Text) is { } refusal
+            return isDump == false && TypedSql.FindRefusal(statement.Text) is { } refusal
                 ? throw new InvalidDataException($"line {statement.Line}: {refusal}")
                 : statement;
         }
@@ -59,20 +93,20 @@ internal static class ScriptReader
     {
         var buffer = new char[4096];
         var line = new StringBuilder();
-        var number = 1;
+        var (number, previous) = (1, '\0');
         while (await ReadBlockAsync() is > 0 and var count)
         {
-            for (var start = 0; start < count; )
+            foreach (var c in new ArraySegment<char>(buffer, 0, count))
             {
-                var end = Array.IndexOf(buffer, '\n', start, count - start);
-                var next = end < 0 ? count : end + 1;
-                line.Append(buffer, start, next - start);
-                start = next;
-                if (end >= 0)
+                if (previous == '\r' ? c != '\n' : line.Length >= PieceLength)
                 {
-                    yield return line.ToString();
-                    line.Clear();
-                    number++;
+                    yield return TakeLine();
+                }
+
+                line.Append(previous = c);
+                if (c == '\n')
+                {
+                    yield return TakeLine();
                 }
             }
         }
@@ -80,6 +114,14 @@ internal static class ScriptReader
         if (line.Length > 0)
         {
             yield return line.ToString();
+        }
+
+        string TakeLine()
+        {
+            number += previous is '\r' or '\n' ? 1 : 0;
+            var text = line.ToString();
+            line.Clear();
+            return text;
         }
 
         async ValueTask<int> ReadBlockAsync()
@@ -92,7 +134,8 @@ internal static class ScriptReader
             catch (DecoderFallbackException)
             {
                 throw new InvalidDataException(
-                    $"the text after line {number} is not valid UTF-8; convert it first, for example with iconv"
+                    $"The text in or after line {number} is not valid UTF-8. Save it as UTF-8, or convert it, for example with "
+                        + "\"iconv -f windows-1252 -t utf-8\"."
                 );
             }
         }

@@ -33,6 +33,8 @@ internal sealed class ShellCommands
             AND tbl_name NOT IN ({StoredTables.Shadows})
         """;
 
+    private static readonly string[] _modes = ["auto", "table", "json", "csv", "line", "list", "tabs", "column", "box"];
+
     private readonly ShellSession _session;
     private readonly Func<TextReader, string, CancellationToken, Task> _runScript;
     private int _depth;
@@ -52,7 +54,9 @@ internal sealed class ShellCommands
             new(".node", "ID", "Switch to another node", 1, 1, ChooseNodeAsync),
             new(".consistency", "local|leased|strong", "Consistency of reads", 0, 1, SetConsistencyAsync),
             new(".read", "FILE", "Run the SQL and commands in a file until the first error", 1, 1, ReadFileAsync),
-            new(".dump", "[FILE]", "Dump the database as SQL", 0, 1, DumpAsync),
+            new(".dump", "[PATTERN...]", "Print the database as SQL, or the objects that are LIKE a pattern", 0, int.MaxValue, DumpAsync),
+            new(".output", "[FILE]", "Print to a file from now on, or to the standard output again", 0, 1, (a, _) => Redirect(a, false)),
+            new(".once", "FILE", "Print the next statement or command to a file", 1, 1, (a, _) => Redirect(a, true)),
             new(
                 ".import",
                 "FILE TABLE",
@@ -65,12 +69,14 @@ internal sealed class ShellCommands
             new(".timer", "on|off", "Show the execution time of each statement", 0, 1, SetTimerAsync),
             new(
                 ".mode",
-                "auto|table|json|csv|line",
-                "Output format; auto prints a table if it fits the terminal, otherwise lines",
+                "[MODE]",
+                "Output format: table, line, json, csv, list or tabs; auto prints a table if it fits, otherwise lines",
                 0,
                 1,
                 SetModeAsync
             ),
+            new(".headers", "on|off", "Print the column names in the modes csv, list and tabs", 0, 1, SetHeadersAsync),
+            new(".separator", "COLUMN [ROW]", "The separators of these modes; \\t is a tab", 1, 2, SetSeparatorsAsync),
             new(".help", "", "This list", 0, 0, HelpAsync),
             new(".quit", "", "Quit the shell (also exit, quit and Ctrl-D)", 0, 0, QuitAsync),
         ];
@@ -100,6 +106,11 @@ internal sealed class ShellCommands
             throw new ShellException($"Usage: {command.Name} {command.Arguments}");
         }
 
+        if (command.Name != ".separator" && Array.Find(arguments, word => word.StartsWith('-')) is { } option)
+        {
+            throw new ShellException($"{command.Name} has no options, so nothing was done. If {option} is a file, write ./{option}.");
+        }
+
         try
         {
             await command.RunAsync(arguments, cancellation);
@@ -111,11 +122,12 @@ internal sealed class ShellCommands
         }
     }
 
-    /// <summary>Splits a line at white space outside of quotes. Ignores a semicolon at the end, which users type out of habit.</summary>
+    /// <summary>Splits a line at white space outside of quotes. Users end lines with a semicolon out of habit, so only
+    /// <c>.separator</c> keeps it.</summary>
     private static string[] Words(string line)
     {
         var words = new List<string>();
-        line = line.TrimEnd().TrimEnd(';');
+        line = line.StartsWith(".se", StringComparison.OrdinalIgnoreCase) ? line : line.TrimEnd().TrimEnd(';');
         for (var i = 0; i < line.Length; )
         {
             if (char.IsWhiteSpace(line[i]))
@@ -138,11 +150,12 @@ internal sealed class ShellCommands
         return [.. words];
     }
 
-    private Task ShowTablesAsync(string[] arguments, CancellationToken cancellation) =>
-        _session.ShowAsync(
+    private async Task ShowTablesAsync(string[] arguments, CancellationToken cancellation)
+    {
+        const string Columns = "SELECT group_concat(name, ', ') FROM pragma_table_xinfo";
+        var tables = await _session.QueryAsync(
             $"""
-            {OwnQuery.Prefix}SELECT name, type AS kind,
-                (SELECT group_concat(name, ', ') FROM pragma_table_xinfo(list.name) WHERE hidden <> 1) AS columns
+            SELECT name, type, CASE type WHEN 'table' THEN ({Columns}(list.name)) END
             FROM pragma_table_list AS list
             WHERE schema = 'main' AND name NOT IN ({StoredTables.Shadows}) AND name NOT LIKE 'sqlite\_%' ESCAPE '\'
                 AND substr(name, 1, 8) <> '_distdb_' COLLATE NOCASE AND name LIKE ?
@@ -152,20 +165,35 @@ internal sealed class ShellCommands
             Pattern(arguments)
         );
 
+        // A view or a virtual table can be broken, so each needs its own query.
+        foreach (var row in tables.Where(row => row[2].Kind == SqlValueKind.Null))
+        {
+            try
+            {
+                row[2] = (await _session.QueryAsync($"{Columns}(?) WHERE hidden <> 1", cancellation, row[0].Text))[0][0];
+            }
+            catch (ShellException e) when (e.InnerException is DistDbException { Code: ErrorCodes.SqlError })
+            {
+                row[2] = SqlValue.From($"Error: {e.Message}");
+            }
+        }
+
+        _session.Show(["name", "kind", "columns"], tables);
+    }
+
     private async Task ShowSchemaAsync(string[] arguments, CancellationToken cancellation)
     {
+        var match = Pattern(arguments).AsSpan().ContainsAny("*?[") ? "GLOB" : "LIKE";
         var definitions = await _session.QueryAsync(
-            $"SELECT sql FROM sqlite_master WHERE sql IS NOT NULL AND {OwnObjects} AND tbl_name LIKE ? ORDER BY "
+            $"SELECT sql FROM sqlite_master WHERE sql IS NOT NULL AND {OwnObjects} AND lower(tbl_name) {match} lower(?) ORDER BY "
                 + "tbl_name, type <> 'table', type <> 'view', type, name",
             cancellation,
             Pattern(arguments)
         );
         foreach (var row in definitions)
         {
-            await _session.Output.WriteLineAsync($"{StatementSplitter.CloseComment(row[0].Text)};");
+            _session.Output.WriteLine($"{StatementSplitter.CloseComment(row[0].Text)};");
         }
-
-        await _session.Output.FlushAsync(cancellation);
     }
 
     private async Task ShowDatabasesAsync(string[] arguments, CancellationToken cancellation)
@@ -257,16 +285,54 @@ internal sealed class ShellCommands
     private Task SetTimerAsync(string[] arguments, CancellationToken cancellation) =>
         Set(arguments, _session.HasTimer ? "on" : "off", ["on", "off"], chosen => _session.HasTimer = chosen == "on");
 
+    private Task SetHeadersAsync(string[] arguments, CancellationToken cancellation) =>
+        Set(arguments, _session.Output.HasHeaders ? "on" : "off", ["on", "off"], chosen => _session.Output.HasHeaders = chosen == "on");
+
+    /// <summary>The modes column and box of sqlite3 are tables too.</summary>
     private Task SetModeAsync(string[] arguments, CancellationToken cancellation) =>
-        Set(arguments, NameOf(_session.Mode), [.. Enum.GetValues<OutputMode>().Select(NameOf)], chosen =>
-            _session.Mode = Enum.Parse<OutputMode>(chosen, ignoreCase: true)
-        );
+        _session.Output.Mode == OutputMode.Xlsx
+            ? throw new ShellException("The mode cannot be changed with --xlsx.")
+            : Set(arguments, $"{_session.Output.Mode}".ToLowerInvariant(), _modes, chosen =>
+                _session.Output.Mode = Enum.TryParse<OutputMode>(chosen, ignoreCase: true, out var mode) ? mode : OutputMode.Table
+            );
+
+    private Task SetSeparatorsAsync(string[] arguments, CancellationToken cancellation)
+    {
+        var output = _session.Output;
+        if (output.Mode == OutputMode.Auto)
+        {
+            // A script for sqlite3 relies on its default mode.
+            output.Mode = OutputMode.List;
+        }
+
+        var separators = Array.ConvertAll(arguments, word => word.Replace(@"\t", "\t").Replace(@"\n", "\n").Replace(@"\r", "\r"));
+        (output.ColumnSeparator, output.RowSeparator) = (separators[0], separators.ElementAtOrDefault(1) ?? output.RowSeparator);
+        return Task.CompletedTask;
+    }
+
+    private Task Redirect(string[] arguments, bool isOnce)
+    {
+        switch (arguments)
+        {
+            case [] or ["stdout"]:
+                _session.Output.Close();
+                break;
+            case ["" or "off" or "stderr" or ['|', ..]]:
+                throw new ShellException($"Printing to \"{arguments[0]}\" is not supported. Nothing was done; use a file.");
+            default:
+                _session.Output.Open(arguments[0], isOnce);
+                break;
+        }
+
+        return Task.CompletedTask;
+    }
 
     private Task Set(string[] arguments, string current, string[] choices, Action<string> set)
     {
         if (arguments is [])
         {
-            return _session.Output.WriteLineAsync(current);
+            _session.Output.WriteLine(current);
+            return Task.CompletedTask;
         }
 
         if (!choices.Contains(arguments[0], StringComparer.OrdinalIgnoreCase))
@@ -288,7 +354,7 @@ internal sealed class ShellCommands
         _depth++;
         try
         {
-            using var reader = Utf8Text.Open(arguments[0]);
+            using var reader = await ScriptReader.OpenAsync(File.OpenRead(arguments[0]), cancellation);
             await _runScript(reader, arguments[0], cancellation);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
@@ -301,37 +367,7 @@ internal sealed class ShellCommands
         }
     }
 
-    private async Task DumpAsync(string[] arguments, CancellationToken cancellation)
-    {
-        if (arguments is not [var path])
-        {
-            await new SqlDump(_session, _session.Output).RunAsync(cancellation);
-            return;
-        }
-
-        // Rename the file only when it is complete.
-        var draft = path + ".partial";
-        try
-        {
-            await using (var file = new StreamWriter(draft))
-            {
-                await new SqlDump(_session, file).RunAsync(cancellation);
-            }
-
-            File.Move(draft, path, overwrite: true);
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            throw new ShellException($"{path} cannot be written: {e.Message}");
-        }
-        finally
-        {
-            if (File.Exists(draft))
-            {
-                File.Delete(draft);
-            }
-        }
-    }
+    private Task DumpAsync(string[] arguments, CancellationToken cancellation) => new SqlDump(_session, arguments).RunAsync(cancellation);
 
     private async Task ImportAsync(string[] arguments, CancellationToken cancellation)
     {
@@ -385,10 +421,11 @@ internal sealed class ShellCommands
             _session.Output.WriteLine($"{$"{command.Name} {command.Arguments}".PadRight(width)}  {command.Description}");
         }
 
-        return _session.Output.WriteLineAsync(
+        _session.Output.WriteLine(
             "End SQL with a semicolon. Ctrl-C cancels a running statement or clears the input; Tab completes "
                 + "names; Ctrl-R searches the history."
         );
+        return Task.CompletedTask;
     }
 
     private Task QuitAsync(string[] arguments, CancellationToken cancellation)
@@ -398,6 +435,4 @@ internal sealed class ShellCommands
     }
 
     private static string Pattern(string[] arguments) => arguments is [var pattern] ? pattern : "%";
-
-    private static string NameOf(OutputMode mode) => mode.ToString().ToLowerInvariant();
 }

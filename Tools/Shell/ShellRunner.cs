@@ -14,22 +14,23 @@ internal sealed class ShellRunner
     private readonly ShellSession _session;
     private readonly ShellCommands _commands;
     private readonly SqlCompletion _completion;
-    private readonly TextWriter _errors;
     private readonly IAnsiConsole _errorConsole;
+
+    /// <summary>The line on which the previous statement or command ended.</summary>
+    private int _line;
 
     public ShellRunner(ShellSession session, TextWriter errors)
     {
         _session = session;
-        _errors = errors;
         _errorConsole = ToolConsole.Create(errors);
         _commands = new(session, RunScriptAsync);
         _completion = new(_commands.All);
     }
 
     /// <summary>Runs scripts until the first failure.</summary>
-    /// <param name="scripts">The scripts with their names for messages.</param>
+    /// <param name="scripts">The values of <c>-c</c>. Without any, the script is the standard input.</param>
     /// <returns>The exit code.</returns>
-    public async Task<int> RunScriptsAsync(IEnumerable<(TextReader Reader, string Name)> scripts, CancellationToken cancellation)
+    public async Task<int> RunScriptsAsync(string[] scripts, CancellationToken cancellation)
     {
         using var interrupt = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         using var signal = PosixSignalRegistration.Create(PosixSignal.SIGINT, context =>
@@ -39,18 +40,20 @@ internal sealed class ShellRunner
         });
         try
         {
-            foreach (var (reader, name) in scripts)
+            if (scripts.Length == 0)
             {
-                await RunScriptAsync(reader, name, interrupt.Token);
-                if (_commands.HasQuit)
-                {
-                    break;
-                }
+                await RunScriptAsync(await ScriptReader.OpenAsync(Console.OpenStandardInput(), interrupt.Token), "-", interrupt.Token);
             }
 
+            foreach (var script in scripts.TakeWhile(_ => !_commands.HasQuit))
+            {
+                await RunScriptAsync(new StringReader(script), "-c", interrupt.Token);
+            }
+
+            _session.Output.Close();
             return _session.Unfinished is { } unfinished ? throw new ToolException(unfinished, ExitCode.Failure) : ExitCode.Success;
         }
-        catch (Exception e) when (e is ShellException or InvalidDataException)
+        catch (ShellException e)
         {
             throw new ToolException(e.Message, ExitCode.Failure);
         }
@@ -60,7 +63,7 @@ internal sealed class ShellRunner
         }
         finally
         {
-            await _session.Output.FlushAsync(CancellationToken.None);
+            await _session.Output.Writer.FlushAsync(CancellationToken.None);
         }
     }
 
@@ -106,12 +109,29 @@ internal sealed class ShellRunner
             }
         }
 
+        Quit();
+        return ExitCode.Success;
+    }
+
+    /// <summary>Runs a text and then what is typed, without a prompt, until the user quits.</summary>
+    public async Task RunTypedAsync(string first, TextReader input, CancellationToken cancellation)
+    {
+        await TryAsync(first, cancellation);
+        while (!_commands.HasQuit && ReadPlain("", input) is (EditorOutcome.Text, var text))
+        {
+            await TryAsync(text, cancellation);
+        }
+
+        Quit();
+    }
+
+    private void Quit()
+    {
+        _session.Output.Close();
         if (_session.Unfinished is { } unfinished)
         {
             _session.Warn(unfinished);
         }
-
-        return ExitCode.Success;
     }
 
     private static bool IsComplete(string text) =>
@@ -130,7 +150,7 @@ internal sealed class ShellRunner
         var prompt = $"{_session.Database}{(_session.IsInTransaction ? "*" : "")}> ";
         if (Environment.GetEnvironmentVariable("TERM") is null or "" or "dumb")
         {
-            return ReadPlain(prompt);
+            return ReadPlain(prompt, Console.In);
         }
 
         // At the prompt, Ctrl-C is a key; while a statement runs, it is a signal.
@@ -146,13 +166,13 @@ internal sealed class ShellRunner
     }
 
     /// <summary>Reads lines without the editor, for terminals that cannot move the cursor.</summary>
-    private static (EditorOutcome Outcome, string Text) ReadPlain(string prompt)
+    public static (EditorOutcome Outcome, string Text) ReadPlain(string prompt, TextReader input)
     {
         var text = "";
         while (true)
         {
             Console.Out.Write(text.Length == 0 ? prompt : "...> ".PadLeft(prompt.Length));
-            if (Console.In.ReadLine() is not { } line)
+            if (input.ReadLine() is not { } line)
             {
                 return (EditorOutcome.Ended, "");
             }
@@ -170,6 +190,7 @@ internal sealed class ShellRunner
         try
         {
             using var reader = new StringReader(text);
+            _line = 0;
             await foreach (var statement in ScriptReader.ReadAsync(reader, cancellation))
             {
                 await DoAsync([statement], isScript: false, cancellation);
@@ -178,8 +199,10 @@ internal sealed class ShellRunner
                     return;
                 }
             }
+
+            _session.Output.EndLine();
         }
-        catch (Exception e) when (e is ShellException or InvalidDataException or NodeFailure { UnreachableReason: null })
+        catch (Exception e) when (e is ShellException or InvalidDataException or IOException or NodeFailure { UnreachableReason: null })
         {
             Fail(ApiAdvice.ForTools(e));
         }
@@ -197,6 +220,7 @@ internal sealed class ShellRunner
 
     private async Task RunScriptAsync(TextReader reader, string name, CancellationToken cancellation)
     {
+        _line = 0;
         await foreach (var group in GroupAsync(ScriptReader.ReadAsync(reader, cancellation)))
         {
             try
@@ -254,12 +278,35 @@ internal sealed class ShellRunner
     }
 
     /// <param name="group">A shell command, or statements.</param>
-    private Task DoAsync(IReadOnlyList<ScriptStatement> group, bool isScript, CancellationToken cancellation)
+    private async Task DoAsync(IReadOnlyList<ScriptStatement> group, bool isScript, CancellationToken cancellation)
     {
         cancellation.ThrowIfCancellationRequested();
-        return ScriptReader.IsCommand(group[0].Text)
-            ? _commands.RunAsync(group[0].Text, cancellation)
-            : _session.ExecuteAsync(group, isScript, cancellation);
+        try
+        {
+            if (group[0].Line != _line)
+            {
+                _session.Output.EndLine();
+            }
+
+            await (
+                ScriptReader.IsCommand(group[0].Text)
+                    ? _commands.RunAsync(group[0].Text, cancellation)
+                    : _session.ExecuteAsync(group, isScript, cancellation)
+            );
+        }
+        catch (InvalidDataException e)
+        {
+            throw new ShellException(e.Message);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new ShellException($"The output cannot be written, so it is incomplete: {e.Message.TrimEnd('.')}.");
+        }
+        finally
+        {
+            _line = group[^1].Line + group[^1].Text.AsSpan().Count('\n');
+            _session.Output.EndCommand();
+        }
     }
 
     /// <summary>Loads table names for completion in the background. Until they arrive, only keywords are completed.</summary>

@@ -8,7 +8,7 @@ using Spectre.Console;
 namespace DistDb.Tools.Shell;
 
 /// <summary>
-/// The state of a shell between statements: its connection and the output format. The connection is the provider's, so transactions and
+/// The state of a shell between statements: its connection and its output. The connection is the provider's, so transactions and
 /// settings behave as in an application.
 /// </summary>
 internal sealed class ShellSession : IAsyncDisposable
@@ -17,15 +17,14 @@ internal sealed class ShellSession : IAsyncDisposable
 
     private readonly DistDbConnection _connection;
     private readonly IAnsiConsole _notes;
-    private readonly bool _isTerminal;
     private readonly bool _isInteractive;
 
     /// <param name="notes">Output for everything except results.</param>
     /// <param name="isInteractive">Whether a user types at a prompt.</param>
-    public ShellSession(ClusterConnection cluster, ConnectionSettings settings, TextWriter output, TextWriter notes, bool isInteractive)
+    public ShellSession(ClusterConnection cluster, ConnectionSettings settings, ShellOutput output, TextWriter notes, bool isInteractive)
     {
         (Cluster, Settings, Output, Errors, _isInteractive) = (cluster, settings, output, notes, isInteractive);
-        (_notes, _isTerminal) = (ToolConsole.Create(notes), ToolConsole.Create(output).Profile.Out.IsTerminal);
+        _notes = ToolConsole.Create(notes);
         _connection = Cluster.Connect("main", Timeout, RetryTime);
     }
 
@@ -40,7 +39,7 @@ internal sealed class ShellSession : IAsyncDisposable
     /// <summary>Settings for commands that need their own connection.</summary>
     public ConnectionSettings Settings { get; }
 
-    public TextWriter Output { get; }
+    public ShellOutput Output { get; }
 
     /// <summary>Output for everything except results.</summary>
     public TextWriter Errors { get; }
@@ -51,8 +50,6 @@ internal sealed class ShellSession : IAsyncDisposable
         get => _connection.Database;
         set => _connection.ChangeDatabase(value);
     }
-
-    public OutputMode Mode { get; set; } = OutputMode.Auto;
 
     public bool HasTimer { get; set; }
 
@@ -149,13 +146,10 @@ internal sealed class ShellSession : IAsyncDisposable
         if (changed >= 0)
         {
             Note(changed > 0 ? $"{Count(changed, "row")} changed." : "Done.");
-            if (Mode == OutputMode.Json && !hasRows && !wasInTransaction && !new StatementShape(sql).IsOfSession)
+            if (Output.Mode == OutputMode.Json && !hasRows && !wasInTransaction && !new StatementShape(sql).IsOfSession)
             {
                 var (id, index) = (_connection.Session.Counters.LastInsertRowid ?? 0, _connection.Cluster.Index);
-                await Output.WriteLineAsync(
-                    FormattableString.Invariant($"{{\"rows_affected\":{changed},\"last_insert_id\":{id},\"index\":{index}}}")
-                );
-                await Output.FlushAsync(cancellation);
+                Output.WriteLine(FormattableString.Invariant($"{{\"rows_affected\":{changed},\"last_insert_id\":{id},\"index\":{index}}}"));
             }
         }
 
@@ -195,7 +189,7 @@ internal sealed class ShellSession : IAsyncDisposable
     /// <summary>Prints rows that do not come from a query.</summary>
     public void Show(IReadOnlyList<string> columns, IEnumerable<SqlValue[]> rows)
     {
-        var printer = RowsPrinter.Create(Mode, Output, _isTerminal);
+        var printer = Output.CreatePrinter();
         printer.Begin(columns);
         foreach (var row in rows)
         {
@@ -203,7 +197,6 @@ internal sealed class ShellSession : IAsyncDisposable
         }
 
         printer.End();
-        Output.Flush();
     }
 
     /// <summary>Sends a request that is no SQL to the current node, or to another if that fails.</summary>
@@ -220,7 +213,7 @@ internal sealed class ShellSession : IAsyncDisposable
     }
 
     /// <summary>Prints a message, also when running a script.</summary>
-    public void Warn(string text) => Errors.WriteLine($"distdb: {text}");
+    public void Warn(string text) => Errors.WriteLine($"distdb: {ToolConsole.Printable(text)}");
 
     /// <summary>Rolls back an open transaction.</summary>
     public ValueTask DisposeAsync() => _connection.DisposeAsync();
@@ -255,15 +248,14 @@ internal sealed class ShellSession : IAsyncDisposable
         finally
         {
             Cluster.Responded(_connection.Cluster.Current);
-            await Output.FlushAsync(CancellationToken.None);
         }
     }
 
     private async Task PrintAsync(DistDbDataReader reader, CancellationToken cancellation)
     {
-        var printer = RowsPrinter.Create(Mode, Output, _isTerminal);
+        var printer = Output.CreatePrinter();
         printer.Begin([.. Enumerable.Range(0, reader.FieldCount).Select(reader.GetName)]);
-        var differences = Mode == OutputMode.Csv ? new CsvDifferences(reader) : null;
+        var differences = Output.Mode == OutputMode.Csv ? new CsvDifferences(reader) : null;
         while (await reader.ReadAsync(cancellation))
         {
             printer.Add(reader.Row!);
@@ -271,7 +263,7 @@ internal sealed class ShellSession : IAsyncDisposable
         }
 
         printer.End();
-        await Output.FlushAsync(cancellation);
+        await Output.Writer.FlushAsync(cancellation);
         foreach (var difference in differences is null ? [] : await differences.DescribeAsync(cancellation))
         {
             Warn(difference);

@@ -31,6 +31,7 @@ internal static class ShellTool
             DefaultValueFactory = _ => "leased",
         };
         consistency.AcceptOnlyFromAmong(ShellSession.ConsistencyNames);
+        var xlsx = new Option<bool>("--xlsx") { Description = "Print an Excel workbook. Unlike CSV, it is safe to open in a spreadsheet" };
         var connection = new ConnectionOptions();
         var command = new Command(
             "shell",
@@ -45,6 +46,7 @@ internal static class ShellTool
               distdb shell --url http://10.0.0.1:8080,http://10.0.0.2:8080 --database shop
               distdb shell -c "SELECT count(*) FROM users"
               distdb shell --csv < report.sql > report.csv
+              distdb shell --xlsx < report.sql > report.xlsx
               distdb shell -c .dump > main.sql
               distdb shell --databases 'shop_*' -c "SELECT count(*) FROM orders"
             """
@@ -56,6 +58,7 @@ internal static class ShellTool
             pattern,
             statements,
             consistency,
+            xlsx,
         };
         command.Validators.Add(result =>
         {
@@ -82,44 +85,50 @@ internal static class ShellTool
             async (parsed, cancellation) =>
             {
                 var settings = connection.Read(parsed);
-                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
                 var configuration = parsed.InvocationConfiguration;
                 var scripts = parsed.GetValue(statements) ?? [];
                 var isInteractive =
                     scripts.Length == 0 && !Console.IsInputRedirected && !Console.IsOutputRedirected && configuration.Output == Console.Out;
 
                 // A buffer speeds up files and pipes. It would hide a terminal, whose width decides how results are printed.
-                var output =
+                var writer =
                     configuration.Output == Console.Out && Console.IsOutputRedirected
                         ? new StreamWriter(Console.OpenStandardOutput(), bufferSize: 65_536)
                         : configuration.Output;
-                var level = Enum.Parse<DistDbConsistency>(parsed.GetValue(consistency)!, ignoreCase: true);
+                if (parsed.GetValue(xlsx) && (settings.Json || settings.Csv || writer is not StreamWriter))
+                {
+                    throw new ToolException(
+                        "Use only one of --json, --csv and --xlsx, and redirect a workbook to a file, as in \"--xlsx > result.xlsx\".",
+                        ExitCode.WrongUsage
+                    );
+                }
+
                 var mode =
                     settings.Json ? OutputMode.Json
                     : settings.Csv ? OutputMode.Csv
+                    : parsed.GetValue(xlsx) ? OutputMode.Xlsx
                     : OutputMode.Auto;
+                var output = new ShellOutput(writer) { Mode = mode, HasHeaders = settings.Csv };
+                var level = Enum.Parse<DistDbConsistency>(parsed.GetValue(consistency)!, ignoreCase: true);
+                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
                 if (parsed.GetValue(pattern) is { } names)
                 {
                     var timeout = settings.TimeoutOr(ShellSession.StatementTimeout);
                     var databases = new MatchingDatabases(cluster, names, timeout, ShellSession.RetryTime) { Consistency = level };
-                    return await new ManyDatabasesShell(databases, mode, output, configuration.Error).RunAsync(scripts, cancellation);
+                    return await new ManyDatabasesShell(databases, output, configuration.Error).RunAsync(scripts, cancellation);
                 }
 
                 await using var session = new ShellSession(cluster, settings, output, configuration.Error, isInteractive)
                 {
                     Consistency = level,
                     Database = parsed.GetValue(name) ?? parsed.GetValue(database)!,
-                    Mode = mode,
                 };
                 cluster.Moved = node =>
                     configuration.Error.WriteLine(
                         $"distdb: switched to {node.GetLeftPart(UriPartial.Authority)}, because the previous node is unavailable."
                     );
                 var runner = new ShellRunner(session, configuration.Error);
-                return isInteractive ? await runner.PromptAsync(cancellation)
-                    : scripts.Length > 0
-                        ? await runner.RunScriptsAsync(scripts.Select(script => ((TextReader)new StringReader(script), "-c")), cancellation)
-                    : await runner.RunScriptsAsync([(Utf8Text.Open(Console.OpenStandardInput()), "-")], cancellation);
+                return await (isInteractive ? runner.PromptAsync(cancellation) : runner.RunScriptsAsync(scripts, cancellation));
             },
             ownsInterrupts: true
         );

@@ -13,14 +13,9 @@ namespace DistDb.Tools.Shell;
 /// tables are dumped instead, as sqlite3 does. Clients may not write to those, so the shell cannot load such a dump.
 /// </para>
 /// </summary>
-internal sealed class SqlDump(ShellSession session, TextWriter output)
+/// <param name="patterns">LIKE patterns for the names of the objects to dump; none for the whole database.</param>
+internal sealed class SqlDump(ShellSession session, string[] patterns)
 {
-    /// <summary>The end of a dump's first line.</summary>
-    public const string Signature = ", dumped by distdb shell.";
-
-    /// <summary>The last statement of a complete dump, without its semicolon.</summary>
-    public const string LastStatement = "PRAGMA foreign_keys=ON";
-
     /// <summary>SQLite allows at most this many terms in a compound SELECT, so the tables are divided among subqueries.</summary>
     private const int TermsOfSelect = 500;
 
@@ -66,11 +61,10 @@ internal sealed class SqlDump(ShellSession session, TextWriter output)
 
         for (var attempt = 1; ; attempt++)
         {
-            _schema = await DumpSchema.ReadAsync(session, cancellation);
+            _schema = await DumpSchema.ReadAsync(session, patterns, cancellation);
             try
             {
                 await DumpAsync(cancellation);
-                await output.FlushAsync(cancellation);
                 return;
             }
             catch (SchemaChangedException) when (attempt < SchemaTries)
@@ -81,10 +75,9 @@ internal sealed class SqlDump(ShellSession session, TextWriter output)
             {
                 throw new ShellException("The schema changed repeatedly during the dump; try again later.");
             }
-            catch when (_hasBegun)
+            catch (Exception e) when (_hasBegun && e is not IOException)
             {
                 WriteLine("-- INCOMPLETE: the dump was interrupted. Do not use it.");
-                await output.FlushAsync(CancellationToken.None);
                 throw;
             }
         }
@@ -162,24 +155,20 @@ internal sealed class SqlDump(ShellSession session, TextWriter output)
         EndInsert();
         foreach (var type in new[] { "index", "trigger" })
         {
-            foreach (var one in _schema.Objects.Where(one => one.Type == type))
+            foreach (var one in _schema.Chosen.Where(one => one.Type == type))
             {
                 WriteLine($"{StatementSplitter.CloseComment(one.Sql)};");
             }
         }
 
         _settings.ForEach(WriteLine);
-        if (_schema.HasStatistics)
+        if (_schema.HasStatistics && patterns is [])
         {
             WriteLine("ANALYZE;");
         }
 
-        if (_shadows.Count > 0)
-        {
-            WriteLine("COMMIT;");
-        }
-
-        WriteLine($"{LastStatement};");
+        WriteLine("COMMIT;");
+        WriteLine("PRAGMA foreign_keys=ON;");
     }
 
     /// <summary>Builds one SELECT for the schema, the settings and all rows. Each row starts with its table's position.</summary>
@@ -194,7 +183,7 @@ internal sealed class SqlDump(ShellSession session, TextWriter output)
                 $"SELECT {FullTextSettingRow}, {SqlLiteral.Of(SqlValue.From(table))}, k, v {Nulls(3)} "
                 + $"FROM {SqlName.Quote(table + "_config")} WHERE k <> 'version'"
             ),
-            .. ((string[])["user_version", "application_id"]).Select(pragma =>
+            .. (patterns is [] ? (string[])["user_version", "application_id"] : []).Select(pragma =>
                 $"SELECT {PragmaRow}, '{pragma}', {pragma} {Nulls(2)} FROM pragma_{pragma}() WHERE {pragma} <> 0"
             ),
         ];
@@ -255,17 +244,15 @@ internal sealed class SqlDump(ShellSession session, TextWriter output)
         }
 
         _hasBegun = true;
-        WriteLine($"-- Database {session.Database}{Signature}");
+        WriteLine($"-- Database {session.Database}, dumped by distdb shell.");
+
+        // The transaction keeps a dump that was cut short from loading. Recent versions of sqlite3 allow writes to shadow tables only after
+        // exactly these two statements.
         WriteLine("PRAGMA foreign_keys=OFF;");
-        if (_shadows.Count > 0)
-        {
-            // Recent versions of sqlite3 allow writes to shadow tables only after exactly these two statements. In our own shell, the
-            // transaction keeps the failure from leaving a part of the dump behind.
-            WriteLine("BEGIN TRANSACTION;");
-        }
+        WriteLine("BEGIN TRANSACTION;");
 
         // An FTS4 table can take its columns from a view.
-        foreach (var one in _schema.StoredTables.Concat(_schema.Objects.Where(one => one.Type == "view")).Concat(_schema.VirtualTables))
+        foreach (var one in _schema.StoredTables.Concat(_schema.Chosen.Where(one => one.Type == "view")).Concat(_schema.VirtualTables))
         {
             WriteLine($"{StatementSplitter.CloseComment(one.Sql)};");
         }
@@ -280,8 +267,11 @@ internal sealed class SqlDump(ShellSession session, TextWriter output)
         if (table.Name == "sqlite_sequence")
         {
             EndInsert();
-            WriteLine($"DELETE FROM sqlite_sequence WHERE name = {LiteralOf(row[1])};");
-            WriteLine($"INSERT INTO sqlite_sequence (name, seq) VALUES ({LiteralOf(row[1])}, {LiteralOf(row[2])});");
+            if (patterns is [] || _tables.Exists(one => SqlLiteral.Of(SqlValue.From(one.Name)) == LiteralOf(row[1])))
+            {
+                WriteLine($"DELETE FROM sqlite_sequence WHERE name = {LiteralOf(row[1])};");
+                WriteLine($"INSERT INTO sqlite_sequence (name, seq) VALUES ({LiteralOf(row[1])}, {LiteralOf(row[2])});");
+            }
 
             return;
         }
@@ -320,19 +310,7 @@ internal sealed class SqlDump(ShellSession session, TextWriter output)
         }
     }
 
-    private void WriteLine(string line)
-    {
-        try
-        {
-            output.Write(line);
-            output.Write('\n');
-        }
-        catch (IOException e)
-        {
-            // Convert it here; callers would take an IOException for a network error.
-            throw new ShellException($"The dump cannot be written: {e.Message}");
-        }
-    }
+    private void WriteLine(string line) => session.Output.WriteLine(line);
 
     private sealed class SchemaChangedException : Exception;
 }

@@ -5,13 +5,14 @@ using DistDb.Tools.Client;
 
 namespace DistDb.Tools.ShowAll;
 
-/// <summary><c>distdb show-all</c>: lists the tables of all replicas and reports whether the replicas are identical.</summary>
+/// <summary><c>distdb show-all</c>: prints the tables of all replicas and reports whether the replicas are identical.</summary>
 internal static class ShowAllTool
 {
     /// <summary>Rejects larger numbers as typing errors.</summary>
     private const int DatabaseCountMax = 100;
 
-    private const int RowsDefault = 100;
+    /// <summary>The rows of one replica fit on a screen.</summary>
+    private const int RowsDefault = 20;
 
     public static Command Create()
     {
@@ -23,12 +24,13 @@ internal static class ShowAllTool
         };
         var rows = new Option<int>("--rows")
         {
-            Description =
-                $"Show up to this many rows for each table and replica ({RowsDefault} if you give no number). All rows are still compared",
-            Arity = ArgumentArity.ZeroOrOne,
+            Description = "Rows to print for each table and replica: a number, \"all\", or 0 for only the counts. All rows are compared",
             HelpName = "count",
+            DefaultValueFactory = _ => RowsDefault,
             CustomParser = result =>
-                result.Tokens is [var token] ? IntegerOption.Parse(result, token.Value, "--rows", 1, int.MaxValue) : RowsDefault,
+                result.Tokens[0].Value is not "all" and var text
+                    ? IntegerOption.Parse(result, text, "--rows", 0, int.MaxValue)
+                    : int.MaxValue,
         };
         var database = new Option<string?>("--database", "-d")
         {
@@ -40,14 +42,14 @@ internal static class ShowAllTool
         var command = new Command(
             "show-all",
             """
-            List the tables of all replicas, and check whether the replicas are identical
+            Print the tables of all replicas, and check whether the replicas are identical
 
             Different rows are red on a terminal. Exits with 1 if the replicas differ.
 
             Examples:
               distdb show-all
-              distdb show-all 3 --rows
-              distdb show-all --url http://10.0.0.1:8080 --database shop --table orders --rows 20
+              distdb show-all 3 --rows all
+              distdb show-all --url http://10.0.0.1:8080 --database shop --table orders --rows 100
             """
         )
         {
@@ -63,9 +65,7 @@ internal static class ShowAllTool
                 var settings = connection.Read(parsed);
                 var output = parsed.InvocationConfiguration.Output;
                 using var json = settings.Json ? new JsonComparisonReport(output) : null;
-                IComparisonReport report = json is not null
-                    ? json
-                    : new TextComparisonReport(ToolConsole.Create(output), parsed.GetValue(rows) > 0);
+                IComparisonReport report = json is not null ? json : new TextComparisonReport(output, parsed.GetValue(rows));
 
                 // A count without an address means the first default ports, whatever their nodes report.
                 var expected = parsed.GetValue(count);

@@ -4,7 +4,8 @@ using Spectre.Console;
 namespace DistDb.Tools.ShowAll;
 
 /// <summary>Prints one line for each table, or its rows, with a summary in the last line.</summary>
-internal sealed class TextComparisonReport(IAnsiConsole console, bool showsRows) : IComparisonReport
+/// <param name="rowsMax">The rows to print of each table. With <see cref="int.MaxValue"/>, long values are not shortened either.</param>
+internal sealed class TextComparisonReport(TextWriter output, int rowsMax) : IComparisonReport
 {
     private const int NameWidth = 32;
 
@@ -13,69 +14,71 @@ internal sealed class TextComparisonReport(IAnsiConsole console, bool showsRows)
     private static readonly Style _quiet = new(Color.Grey);
     private static readonly Style _heading = new(decoration: Decoration.Bold);
 
+    private readonly IAnsiConsole _console = ToolConsole.Create(output);
+
     public void Add(TableComparison table)
     {
-        if (!showsRows)
+        if (rowsMax == 0)
         {
             var name = table.Database == "main" ? table.Table : $"{table.Database}.{table.Table}";
             var counts = table.Contents.Select(content => content.RowCount).Distinct().ToArray();
             var rows = counts is [{ } count] ? Count(count, "row") : "different numbers of rows";
-            console.Line(
+            _console.Line(
                 $"{name.PadRight(NameWidth)} {rows}{(table.Finding is null ? "" : "  differs")}",
                 table.Finding is null ? Style.Plain : _bad
             );
             return;
         }
 
-        console.Line(table.Database == "main" ? $"Table {table.Table}" : $"Table {table.Table} of database {table.Database}", _heading);
+        _console.Line(table.Database == "main" ? $"Table {table.Table}" : $"Table {table.Table} of database {table.Database}", _heading);
         foreach (var content in table.Contents)
         {
             AddContent(content, table.Finding is { Kind: FindingKind.Rows } ? RowDifference.Find(content, table.Contents) : []);
         }
 
-        console.WriteLine();
+        _console.WriteLine();
     }
 
     public void Finish(ComparisonResult result)
     {
         foreach (var replica in result.Replicas.Where(replica => replica.Failure is not null))
         {
-            console.Line($"Node {replica.Id} ({replica.Address.GetLeftPart(UriPartial.Authority)}) {replica.Failure}.", _bad);
+            _console.Line($"Node {replica.Id} ({replica.Address.GetLeftPart(UriPartial.Authority)}) {replica.Failure}.", _bad);
         }
 
         foreach (var finding in result.Findings)
         {
             var database = finding.Database == "main" || finding.Name is null ? "" : $" in database {finding.Database}";
-            console.Line(
+            _console.Line(
                 $"{(finding.Kind == FindingKind.Undecided ? "Unknown" : "Different")}{database}: {finding.Detail.TrimEnd('.')}.",
                 _bad
             );
         }
 
-        console.Line(Summary(result), result.IsSuccess ? _good : _bad);
+        _console.Line(Summary(result), result.IsSuccess ? _good : _bad);
     }
 
     private void AddContent(TableContent content, HashSet<int> different)
     {
-        console.Line(
+        _console.Line(
             $"Node {content.Replica.Id}: {(content.RowCount is { } count ? Count(count, "row") : "unknown number of rows")}",
             _quiet
         );
         if (content.Rows.Count > 0)
         {
-            var table = ToolConsole.NewTable(content.Columns);
-            for (var i = 0; i < content.Rows.Count; i++)
+            var table = new ToolTable([.. content.Columns]);
+            foreach (var (i, row) in content.Rows.Index())
             {
-                var style = different.Contains(i) ? _bad : Style.Plain;
-                table.AddRow(content.Rows[i].Select(value => new Text(ToolConsole.Show(value, quoted: false), style)));
+                var texts = row.Select(value => ToolConsole.Show(value, quoted: false, cut: rowsMax < int.MaxValue));
+                table.Add([.. texts.Select(text => new ToolCell(text, different.Contains(i) ? Color.Red : null))]);
             }
 
-            console.Write(table);
+            table.Write(output, isCsv: false);
         }
 
         if (content.RowCount - content.Rows.Count is > 0 and var more)
         {
-            console.Line($"… and {Count(more, "more row")}", _quiet);
+            _console.Line($"… and {Count(more, "more row")}", _quiet);
         }
     }
 

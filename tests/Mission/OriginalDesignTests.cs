@@ -78,7 +78,7 @@ public sealed partial class OriginalDesignTests(QuickStartCluster cluster, Opera
 
         (await operated.RunToolAsync("show-all"))
             .Should()
-            .MatchRegex("users +10 rows")
+            .MatchRegex(@"Table users\s+Node 0: 10 rows\s+\S+\s+│ id ")
             .And.Contain($"Replicas are identical: {operated.Processes.Nodes.Count} nodes");
     }
 

@@ -22,7 +22,6 @@ internal sealed class StatementSplitter
     private State _state;
     private char _closing;
     private char _previous;
-    private int _line = 1;
     private int _startLine = 1;
 
     // The last two tokens. A trigger ends with END after a semicolon; the END of a CASE does not follow a semicolon.
@@ -42,6 +41,15 @@ internal sealed class StatementSplitter
 
     /// <summary>Whether the next text could begin a statement; false within a block comment.</summary>
     public bool IsBetween => !HasBegun && _state is State.Plain or State.LineComment;
+
+    /// <summary>The line on which the next character is, from 1.</summary>
+    public int Line { get; private set; } = 1;
+
+    /// <summary>The incomplete statement: its first line, its length, and whether it ends within quotes.</summary>
+    public (int Line, int Length, bool IsQuoted) Pending => (_startLine, _text.Length, _state == State.Quoted);
+
+    /// <summary>The first line of the incomplete statement that ends within quotes; null if there is none.</summary>
+    public int? LongQuoteLine { get; private set; }
 
     /// <summary>All statements in a text. The last one may be incomplete.</summary>
     public static IEnumerable<ScriptStatement> Split(string text)
@@ -95,8 +103,27 @@ internal sealed class StatementSplitter
                 yield return Finish();
             }
 
-            _line += c == '\n' ? 1 : 0;
+            if (c == '\n')
+            {
+                CountLine();
+            }
         }
+    }
+
+    /// <summary>
+    /// Like <see cref="Add"/>, for a line of a file with its line break. That may be a single CR, after which SQLite would continue a
+    /// comment.
+    /// </summary>
+    public List<ScriptStatement> AddLine(string line)
+    {
+        List<ScriptStatement> statements = [.. Add(line)];
+        if (line.EndsWith('\r'))
+        {
+            _ = _state == State.LineComment && Take('\n');
+            CountLine();
+        }
+
+        return statements;
     }
 
     /// <summary>Returns the last statement if it has no semicolon; null if there is none.</summary>
@@ -107,8 +134,15 @@ internal sealed class StatementSplitter
         return rest;
     }
 
+    private void CountLine()
+    {
+        LongQuoteLine ??= _state == State.Quoted ? Line : null;
+        Line++;
+    }
+
     private ScriptStatement Finish()
     {
+        LongQuoteLine = null;
         var statement = new ScriptStatement(_text.ToString().TrimEnd(_blanks), _startLine);
         _text.Clear();
         _word.Clear();
@@ -231,7 +265,7 @@ internal sealed class StatementSplitter
     {
         if (!HasBegun)
         {
-            _startLine = _line;
+            _startLine = Line;
         }
 
         _text.Append(c);

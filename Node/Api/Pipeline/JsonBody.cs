@@ -46,6 +46,10 @@ internal static class JsonBody
                     $"The body is null; it must be a JSON object such as {example}."
                 );
         }
+        catch (JsonException e) when (e.InnerException is JsonException syntax && bytes is [(byte)'{', ..])
+        {
+            throw StrictJson.Invalid(bytes, syntax);
+        }
         catch (JsonException e)
         {
             var where = e.Path is { Length: > 1 } path ? $" at {path[2..]}" : "";

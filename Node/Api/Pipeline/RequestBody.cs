@@ -72,7 +72,8 @@ internal static class RequestBody
                             ReserveValues(memory, CountValues(body), counted);
                         }
 
-                        return parse(body);
+                        // Editors on Windows save JSON with a byte order mark, which a parser may ignore (RFC 8259, 8.1).
+                        return parse(body.StartsWith("\ufeff"u8) ? body[3..] : body);
                     }
 
                     consumed = read.Buffer.Start;

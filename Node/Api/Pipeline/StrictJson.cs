@@ -25,15 +25,34 @@ internal static class StrictJson
         }
         catch (JsonException e)
         {
-            throw Bad(
-                $"The body is not valid JSON (line {e.LineNumber + 1}, byte {e.BytePositionInLine + 1}). Check the quotes and commas."
-            );
+            throw Invalid(body, e);
         }
         catch (InvalidOperationException)
         {
             // The reader throws this exception for strings whose escapes are not valid Unicode.
             throw Bad("A string in the body is not valid Unicode text (half of a surrogate pair, or broken UTF-8).");
         }
+    }
+
+    /// <summary>The error for a body with a syntax error.</summary>
+    public static RequestRejectedException Invalid(ReadOnlySpan<byte> body, JsonException error)
+    {
+        var at = 0;
+        for (var line = 0; line < error.LineNumber; line++)
+        {
+            at += body[at..].IndexOf((byte)'\n') + 1;
+        }
+
+        at = (int)Math.Min(at + (error.BytePositionInLine ?? 0), body.Length);
+        var advice = (char)(at < body.Length ? body[at] : 0) switch
+        {
+            _ when body.TrimStart(" \t\r\n"u8) is not [(byte)'{', ..] => "Send a JSON object in UTF-8, not a form or plain SQL.",
+            '\r' or '\n' => @"A string contains a line break, or lacks its closing quote. Write a line break as \n.",
+            '\t' => @"A string contains a tab. Write it as \t.",
+            '}' or ']' when body[..at].TrimEnd(" \t\r\n"u8) is [.., (byte)','] => "Remove the trailing comma before this position.",
+            _ => "Check the quotes and commas.",
+        };
+        return Bad($"The body is not valid JSON (line {error.LineNumber + 1}, byte {error.BytePositionInLine + 1}). {advice}");
     }
 
     /// <exception cref="RequestRejectedException">More data follows.</exception>

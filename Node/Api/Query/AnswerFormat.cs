@@ -7,18 +7,20 @@ namespace DistDb.Node.Api.Query;
 /// <summary>Chooses the format for results by the client's <c>Accept</c> header and the URL.</summary>
 internal static class AnswerFormat
 {
-    private static readonly MediaTypeHeaderValue _json = new("application/json");
-    private static readonly MediaTypeHeaderValue _csv = new("text/csv");
+    public const string Json = "application/json";
+    public const string Csv = "text/csv";
+
+    private static readonly string[] _types = [Json, Csv, XlsxRowsWriter.ContentType];
 
     /// <summary>
-    /// Whether the client prefers CSV to JSON. The most specific media range for a type counts, and JSON wins a tie, so <c>*/*</c> means
-    /// JSON. If the client accepts neither, the response is JSON too, as RFC 9110 (12.5.1) allows: that is better than an error after the
+    /// The media type that the client prefers. The most specific media range for a type counts, and JSON wins a tie, so <c>*/*</c> means
+    /// JSON. If the client accepts none, the response is JSON too, as RFC 9110 (12.5.1) allows: that is better than an error after the
     /// work was done.
     /// </summary>
-    public static bool IsCsv(StringValues accept) =>
-        accept is not ([] or ["*/*" or "application/json"])
-        && MediaTypeHeaderValue.TryParseList(accept, out var ranges)
-        && Quality(ranges, _csv) > Quality(ranges, _json);
+    public static string Choose(StringValues accept) =>
+        accept is not ([] or ["*/*" or Json]) && MediaTypeHeaderValue.TryParseList(accept, out var ranges)
+            ? _types.MaxBy(type => Quality(ranges, new(type)))!
+            : Json;
 
     /// <summary>Whether the URL has the parameters <c>pretty</c> and <c>objects</c>. Most URLs have none, and are not parsed.</summary>
     public static (bool IsPretty, bool AsObjects) JsonOptionsOf(HttpRequest request) =>

@@ -30,17 +30,17 @@ internal static class QueryRequestParser
         }
 
         var request = fields.ToRequest();
-        RequireNoForeignCounter(request.Statements);
+        CheckTypedSql(request.Statements);
         return request;
     }
 
     /// <summary>Checks the statements of a request before the first one runs.</summary>
-    /// <exception cref="RequestRejectedException">One of them has a word from <see cref="ForeignCounters"/>.</exception>
-    public static void RequireNoForeignCounter(IReadOnlyList<Statement> statements)
+    /// <exception cref="RequestRejectedException">One of them is refused by <see cref="TypedSql"/>.</exception>
+    public static void CheckTypedSql(IReadOnlyList<Statement> statements)
     {
         for (var i = 0; i < statements.Count; i++)
         {
-            if (ForeignCounters.FindRefusal(statements[i].Sql) is { } refusal)
+            if (TypedSql.FindRefusal(statements[i].Sql) is { } refusal)
             {
                 throw new RequestRejectedException(
                     SqliteErrors.Rejected(refusal) with

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Diagnostics;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
@@ -37,6 +38,14 @@ internal sealed class RowStreamWriter(ClusterTopology topology, RequestTimeouts 
         {
             Break(context, "the client did not read the rows within the time limit, or the database file was replaced.");
         }
+        catch (InvalidDataException) when (context.Response.HasStarted)
+        {
+            Break(context, "a value is too long for a cell of a spreadsheet.");
+        }
+        catch (InvalidDataException e)
+        {
+            throw new RequestRejectedException(FailureCode.TooLarge, e.Message);
+        }
     }
 
     private async Task SendAsync(
@@ -51,20 +60,20 @@ internal sealed class RowStreamWriter(ClusterTopology topology, RequestTimeouts 
         var response = context.Response;
         var (isPretty, asObjects) = AnswerFormat.JsonOptionsOf(context.Request);
         using var output = new JsonOutput(context, isPretty) { Stopped = rest?.Stopped ?? cancellationToken };
-        var csv = AnswerFormat.IsCsv(context.Request.Headers.Accept) ? new CsvRowsWriter(response.BodyWriter) : null;
-        response.ContentType = csv is null ? "application/json" : CsvRowsWriter.ContentType;
+        var format = AnswerFormat.Choose(context.Request.Headers.Accept);
+        var csv = format == AnswerFormat.Csv ? new CsvRowsWriter(response.BodyWriter) : null;
+        using var xlsx = format == XlsxRowsWriter.ContentType ? new XlsxRowsWriter() : null;
+        response.ContentType = csv is null ? format : CsvRowsWriter.ContentType;
         AnswerHeaders.Set(response, index, topology.Self);
         IReadOnlyList<string>? keys = null;
-        if (csv is null)
+        if (format == AnswerFormat.Json)
         {
             output.Json.WriteStartObject();
             keys = await ResultJson.BeginRowsAsync(output, first, asObjects);
         }
-        else
-        {
-            csv.Begin(first.Columns);
-        }
 
+        csv?.Begin(first.Columns);
+        xlsx?.Begin(first.Columns);
         await WriteAsync(first.Rows);
         for (var isLast = rest is null; !isLast; )
         {
@@ -86,8 +95,11 @@ internal sealed class RowStreamWriter(ClusterTopology topology, RequestTimeouts 
             await WriteAsync(batch.Rows);
         }
 
-        // CSV has no place for these values, so they are also in the headers.
-        if (csv is null)
+        xlsx?.End();
+        response.BodyWriter.Write(xlsx?.Take());
+
+        // The other formats have no place for these values, so they are also in the headers.
+        if (format == AnswerFormat.Json)
         {
             output.Json.WriteEndArray();
             ResultJson.WriteOrigin(output.Json, index.Value, topology.Self.Value, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
@@ -102,13 +114,21 @@ internal sealed class RowStreamWriter(ClusterTopology topology, RequestTimeouts 
         }
 
         ValueTask WriteAsync(IReadOnlyList<SqlValue[]> rows) =>
-            csv is null ? output.WriteRowsAsync(rows, ValueFormat.Plain, keys) : WriteCsvAsync(rows);
+            format == AnswerFormat.Json ? output.WriteRowsAsync(rows, ValueFormat.Plain, keys) : WriteFileAsync(rows);
 
-        async ValueTask WriteCsvAsync(IReadOnlyList<SqlValue[]> rows)
+        async ValueTask WriteFileAsync(IReadOnlyList<SqlValue[]> rows)
         {
             foreach (var row in rows)
             {
-                csv.Write(row);
+                csv?.Write(row);
+                xlsx?.Write(row);
+
+                // The first bytes are held back, so that a small workbook can still be replaced by an error.
+                if (xlsx?.PendingBytes >= JsonOutput.FlushBytes)
+                {
+                    response.BodyWriter.Write(xlsx.Take());
+                }
+
                 if (response.BodyWriter.UnflushedBytes >= JsonOutput.FlushBytes)
                 {
                     await output.SendAsync();

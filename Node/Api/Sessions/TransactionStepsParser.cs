@@ -81,7 +81,7 @@ internal static class TransactionStepsParser
                     throw StrictJson.Bad($"The field \"{name}\" is given twice.");
                 case "statements":
                     statements = QueryRequestParser.ReadStatements(ref reader, name);
-                    QueryRequestParser.RequireNoForeignCounter(statements);
+                    QueryRequestParser.CheckTypedSql(statements);
                     break;
                 case SessionCountersJson.Name:
                     counters = QueryRequestParser.ReadCounters(ref reader);

@@ -270,7 +270,7 @@ for command in "status" "status --json" "members" "members --csv" "verify" "show
   # shellcheck disable=SC2086
   check "distdb $command" tool $command
 done
-check "distdb shell" tool shell -c "SELECT * FROM t" -c ".tables" -c ".nodes" -c ".databases" -c ".dump $work/dump.sql"
+check "distdb shell" tool shell -c "SELECT * FROM t" -c ".tables" -c ".nodes" -c ".databases" -c ".once $work/dump.sql" -c .dump
 check "distdb shell --json" tool shell --json -c "SELECT id FROM t WHERE id = 1"
 grep -qx '\[{"id":1}\]' "$work/out" || fail "the shell returned $(cat "$work/out")."
 check "distdb backup" tool backup main --to "$work/main.backup"

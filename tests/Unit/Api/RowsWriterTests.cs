@@ -102,7 +102,8 @@ public sealed class RowsWriterTests
     [InlineData("text/csv, */*", false)]
     [InlineData("text/html, application/xml;q=0.9, */*;q=0.8", false)]
     [InlineData("application/xml", false)]
-    public void CSV_is_returned_if_the_client_prefers_it(string accept, bool isCsv) => AnswerFormat.IsCsv(accept).Should().Be(isCsv);
+    public void CSV_is_returned_if_the_client_prefers_it(string accept, bool isCsv) =>
+        AnswerFormat.Choose(accept).Should().Be(isCsv ? "text/csv" : "application/json");
 
     private static string ToCsv()
     {

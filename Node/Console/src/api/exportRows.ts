@@ -1,5 +1,7 @@
+import { isBlob, quoteName, type Result } from '../components/sqlValues'
 import type { Connection } from './connection'
-import { FileError, UnreachableError } from './errors'
+import { ApiError, FileError, UnreachableError } from './errors'
+import { toJson } from './json'
 import { readAnswer } from './readAnswer'
 import { within } from './stream'
 import type { Target } from './target'
@@ -8,7 +10,13 @@ import type { RowsAnswer } from './types'
 /** The longest pause in the rows before the node is considered unavailable. */
 const silenceMs = 15_000
 
-export type ExportFormat = 'csv' | 'json'
+const mediaTypes = {
+  xlsx: 'application/vnd.openxmlformats-officedocument.spreadsheetml.sheet',
+  csv: 'text/csv',
+  json: 'application/json',
+}
+
+export type ExportFormat = keyof typeof mediaTypes
 
 /**
  * Saves all rows of a search while they arrive, so that their number is not limited by memory. After an error, the partial file is deleted.
@@ -19,19 +27,19 @@ export type ExportFormat = 'csv' | 'json'
  * @throws FileError The file cannot be written, or all nodes stopped before the last row.
  */
 export async function exportRows(connection: Connection, search: object, format: ExportFormat, target: Target): Promise<string> {
-  const isCsv = format === 'csv'
+  const isJson = format === 'json'
   let hasBegun = false
   try {
-    await connection.request(isCsv ? '/query' : '/query?objects', {
+    await connection.request(isJson ? '/query?objects' : '/query', {
       method: 'POST',
       body: search,
       isLong: true,
-      ...(isCsv && { accept: 'text/csv' }),
+      accept: mediaTypes[format],
       read: async response => {
         hasBegun = true
-        await target.begin(null, isCsv ? 'text/csv' : 'application/json')
+        await target.begin(null, mediaTypes[format])
         const body = response.body!
-        const reader = (isCsv ? body : jsonRows(body)).getReader()
+        const reader = (isJson ? jsonRows(body) : body).getReader()
         for (;;) {
           const { value, done } = await within(silenceMs, reader.read())
           if (done) {
@@ -49,7 +57,36 @@ export async function exportRows(connection: Connection, search: object, format:
       ? new FileError(
           'Export incomplete',
           `${new URL(error.address).host} stopped sending rows, usually because of its time limit (--timeout). No file was saved. ` +
-            'Filter the rows, or increase the limit.',
+            'Filter the rows, or increase the limit.' +
+            (format === 'xlsx' ? ' The export also stops at a value of more than 32,767 characters, which fits into no cell.' : ''),
+        )
+      : error
+  }
+}
+
+/**
+ * Has a node write a result from memory as a workbook. It sends the rows and not their statement, which may write, or return other rows now.
+ * @param database Any database that the user may read.
+ * @throws FileError The rows do not fit into a request.
+ */
+export async function toWorkbook(connection: Connection, database: string, { columns, rows }: Result): Promise<Blob> {
+  const query = `SELECT ${columns.map(({ name }, i) => `value ->> ${i} AS ${quoteName(name)}`).join(', ')} FROM json_each(?)`
+  const params = [toJson(rows.map(row => row.map(value => (isBlob(value) ? value.base64 : value))))]
+  try {
+    return await connection.request<Blob>('/query', {
+      method: 'POST',
+      body: { command: 'query', database, query, params, consistency: 'local' },
+      isLong: true,
+      accept: mediaTypes.xlsx,
+      read: response => response.blob(),
+    })
+  } catch (error) {
+    const isTooLarge = error instanceof ApiError && error.message.includes('--max-body')
+    throw isTooLarge || error instanceof UnreachableError
+      ? new FileError(
+          'Export failed',
+          `${isTooLarge ? 'The result is larger than a request may be' : 'No node responded, or a value has more than 32,767 characters'}. ` +
+            'No file was saved. Run the query with distdb shell --xlsx, or export JSON.',
         )
       : error
   }
@@ -67,7 +104,7 @@ export async function readAllRows(connection: Connection, search: object): Promi
   })
   if (answer.cut !== undefined) {
     throw answer.cut === 'full'
-      ? new FileError('Too much to copy', 'The rows have more than 64 MB. Nothing was copied. Export them as CSV or JSON.')
+      ? new FileError('Too much to copy', 'The rows have more than 64 MB. Nothing was copied. Export them to a file.')
       : new FileError('Rows are missing', 'The node stopped sending rows, usually because of its time limit. Nothing was copied.')
   }
 

@@ -4,13 +4,15 @@ import { formatBytes, formatInteger } from '../format'
 import { CodeBlock } from './CodeBlock'
 import { CopyButton } from './CopyButton'
 import { JsonTree } from './JsonTree'
-import { bytesIn, dimensionsOf, isBlob, numbersOf, textOf, type ResultColumn } from './sqlValues'
+import { bytesIn, dimensionsOf, isBlob, numbersOf, textOf, withoutFormula, type ResultColumn } from './sqlValues'
 
 /** Shows a complete value, with JSON as a tree. */
 export function ValueDialog({ column, value, onClose }: { column: ResultColumn; value: SqlValue; onClose: () => void }) {
   const dimensions = dimensionsOf(value, column.type)
   const text = dimensions !== null && isBlob(value) ? `[${numbersOf(value.base64, dimensions).join(', ')}]` : textOf(value, column.type)
   const json = jsonOf(value)
+  // A spreadsheet begins a new cell after each tab and line break.
+  const copied = typeof value === 'string' ? value.replace(/[^\t\r\n]+/g, withoutFormula) : text
   return (
     <Modal
       opened
@@ -24,7 +26,7 @@ export function ValueDialog({ column, value, onClose }: { column: ResultColumn; 
           <Text size="sm" c="dimmed">
             {dimensions === null ? describe(value) : `Vector of length ${formatInteger(dimensions)}`}
           </Text>
-          {value !== null && <CopyButton text={text} />}
+          {value !== null && <CopyButton text={copied} label={copied === text ? 'Copy' : 'Copy without formulas'} />}
         </Group>
         {json !== null ? (
           <div className="json" tabIndex={0} role="region" aria-label="Value">

@@ -139,10 +139,15 @@ export function toJsonRows({ columns, rows }: Result): string {
   return objects.length === 0 ? '[]\n' : `[\n  ${objects.join(',\n  ')}\n]\n`
 }
 
+/** Puts an apostrophe before a text that a spreadsheet would take for a formula when it is pasted. A number with a sign is harmless. */
+export function withoutFormula(text: string): string {
+  return /^\s*[=+\-@]/.test(text) && !/^[+-]\d+(\.\d+)?(e[+-]?\d+)?$/i.test(text) ? `'${text}` : text
+}
+
 /** Tab-separated values, for spreadsheets. */
 export function toTsv(result: Result, withNames: boolean): string {
   const cell = (value: SqlValue, type: string | null) => {
-    const text = textOf(value, type)
+    const text = typeof value === 'string' ? withoutFormula(value) : textOf(value, type)
     return /[\t\n\r"]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text
   }
   const lines = result.rows.map(row => row.map((value, i) => cell(value, result.columns[i]!.type)).join('\t'))

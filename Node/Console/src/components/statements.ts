@@ -18,7 +18,13 @@ interface Token {
 // The same tokens as SQLite's: spaces and comments, strings, names, parameters, words, other characters. Unclosed strings, names and
 // comments extend to the end of the text.
 const tokens =
-  /\s+|--[^\n]*|\/\*[^]*?(?:\*\/|$)|'(?:[^']|'')*(?:'|$)|"(?:[^"]|"")*(?:"|$)|`(?:[^`]|``)*(?:`|$)|\[[^\]]*(?:\]|$)|\?\d*|[:@$][\p{L}_][\p{L}\p{N}_$]*|[\p{L}_][\p{L}\p{N}_$]*|\d[\w.]*|[^]/gu
+  /\s+|--[^\r\n]*|\/\*[^]*?(?:\*\/|$)|'(?:[^']|'')*(?:'|$)|"(?:[^"]|"")*(?:"|$)|`(?:[^`]|``)*(?:`|$)|\[[^\]]*(?:\]|$)|\?\d*|[:@$][\p{L}_][\p{L}\p{N}_$]*|[\p{L}_][\p{L}\p{N}_$]*|\d[\w.]*|[^]/gu
+
+/** Adds a line feed after each comment that ends with a single CR, because SQLite would continue the comment there. */
+export function withLineFeeds(sql: string): string {
+  const isOpen = (text: string, at: number) => text.startsWith('--') && /^\r(?!\n)/.test(sql.slice(at + text.length, at + text.length + 2))
+  return /\r(?!\n)/.test(sql) ? sql.replace(tokens, (text, at: number) => (isOpen(text, at) ? `${text}\n` : text)) : sql
+}
 
 /** The tokens of a text, without comments and whitespace. */
 export function tokenize(sql: string): Token[] {

@@ -5,7 +5,7 @@ import { ApiError, FileError } from '../api/errors'
 import type { RowsAnswer } from '../api/types'
 import { newId } from '../components/newId'
 import { quoteName } from '../components/sqlValues'
-import { isBegin, isCommit, splitStatements } from '../components/statements'
+import { isBegin, isCommit, splitStatements, withLineFeeds } from '../components/statements'
 import { readText } from './readText'
 
 /** A node's limits for a transaction. */
@@ -165,7 +165,7 @@ async function* batchesOf(file: Blob, onProgress: (bytes: number) => void): Asyn
           chars = 0
         }
 
-        batches.at(-1)!.push({ text: statement.text, line, hasForeignKeys })
+        batches.at(-1)!.push({ text: withLineFeeds(statement.text), line, hasForeignKeys })
         chars += statement.text.length
       }
 
@@ -196,7 +196,7 @@ async function* batchesOf(file: Blob, onProgress: (bytes: number) => void): Asyn
 }
 
 function linesIn(text: string): number {
-  return text.split('\n').length - 1
+  return text.split(/\r\n?|\n/).length - 1
 }
 
 function withLine(error: unknown, statements: readonly ScriptStatement[]): unknown {

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect, expectAccessible, expectToFit, open, test, type Page } from '../fixtures.ts'
+import { cellsOf } from '../workbook.ts'
 
 test.beforeAll(async ({ cluster }) => {
   await cluster.exec('CREATE TABLE goods (id INTEGER PRIMARY KEY, name TEXT NOT NULL, price REAL DEFAULT 1.5, serial BIGINT)')
@@ -77,7 +78,16 @@ test('exports all rows that match the filters, sorted, and the current page only
   }
   const ids = Array.from({ length: 250 }, (_, i) => 250 - i).filter(id => id !== 7)
 
-  const lines = (await saved('CSV')).trimEnd().split('\r\n')
+  const workbook = async (item: string) => {
+    const download = page.waitForEvent('download')
+    await choose(item)
+    expect((await download).suggestedFilename()).toBe('goods.xlsx')
+    return cellsOf(await (await download).path())
+  }
+  expect((await workbook('Excel')).slice(-4)).toEqual([1, 'Good 1', 1, '9007199254740993'])
+  expect(await workbook('Page as Excel')).toHaveLength(4 * 101)
+
+  const lines = (await saved('Exact CSV')).trimEnd().split('\r\n')
   expect(lines[0]).toBe('id,name,price,serial')
   expect(lines.slice(1).map(line => Number(line.split(',')[0]))).toEqual(ids)
   expect(lines.at(-1)).toBe('1,Good 1,1.0,9007199254740993')
@@ -88,7 +98,7 @@ test('exports all rows that match the filters, sorted, and the current page only
   await expect(page.getByText('Copied 249 rows')).toBeVisible()
   expect((await page.evaluate(() => navigator.clipboard.readText())).split('\n')).toHaveLength(250)
 
-  expect((await saved('Page as CSV')).trimEnd().split('\r\n')).toHaveLength(101)
+  expect((await saved('Page as exact CSV')).trimEnd().split('\r\n')).toHaveLength(101)
 })
 
 test('edits, adds and deletes rows, with the keyboard and with exact integers @main', async ({ page, cluster }) => {

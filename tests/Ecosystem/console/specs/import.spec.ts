@@ -97,7 +97,7 @@ test('runs an SQL file in an existing database in one transaction', async ({ pag
   await cluster.send({ command: 'create_db', database: 'filled' })
   await cluster.send({ command: 'exec', database: 'filled', query: 'CREATE TABLE parent (id INTEGER PRIMARY KEY)' })
   await open(page, cluster.url(1), 'data')
-  const script = 'CREATE TABLE child (id REFERENCES parent);\nINSERT INTO child VALUES (1);\nINSERT INTO parent VALUES (1);\n'
+  const script = 'CREATE TABLE child (id REFERENCES parent);\r\nINSERT INTO child VALUES (1); -- a\rINSERT INTO parent -- b\rVALUES (1);'
   const rows = async () => (await cluster.send({ command: 'query', database: 'filled', query: 'SELECT * FROM parent' })).rows
   await drop(page, 'filled.sql', `${script}INSERT INTO missing VALUES (1);`)
   await expect(page.getByText('If one fails, nothing changes.', { exact: false })).toBeVisible()

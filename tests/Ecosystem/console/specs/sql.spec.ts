@@ -3,6 +3,7 @@ import { connect, createServer, type AddressInfo } from 'node:net'
 import { pipeline } from 'node:stream'
 import type { Route } from '@playwright/test'
 import { expect, expectAccessible, expectToFit, open, test, type Page } from '../fixtures.ts'
+import { cellsOf } from '../workbook.ts'
 
 const runKey = 'Control+Enter'
 
@@ -86,8 +87,36 @@ test('exports exact values as CSV and JSON', async ({ page, cluster }) => {
     const chunks = await (await (await download).createReadStream()).toArray()
     return Buffer.concat(chunks as Buffer[]).toString()
   }
-  expect(await exported('CSV')).toBe('big,t,none,empty\r\n9007199254740993,"a ""b"", c",,""\r\n')
+  expect(await exported('Exact CSV')).toBe('big,t,none,empty\r\n9007199254740993,"a ""b"", c",,""\r\n')
   expect(await exported('JSON')).toContain('"big":9007199254740993,"t":"a \\"b\\", c","none":null,"empty":""')
+})
+
+test('neither a workbook nor a copy contains a formula, and an export does not repeat a write', async ({ page, context, cluster }) => {
+  await context.grantPermissions(['clipboard-read', 'clipboard-write'])
+  await open(page, cluster.url(0), 'sql')
+  const values = `'=2*3' AS "=a", '0049' AS b, -1.5 AS c, 9007199254740993 AS d, x'00ff' AS e, '@x' AS e`
+  await write(page, `INSERT INTO sql_items(name) VALUES ('exported') RETURNING ${values}`)
+  await page.keyboard.press(runKey)
+  await expect(cell(page, 0, 0)).toHaveText('=2*3')
+  const clipboard = () => page.evaluate(() => navigator.clipboard.readText())
+
+  const download = page.waitForEvent('download')
+  await page.getByRole('button', { name: 'Excel' }).click()
+  const cells = cellsOf(await (await download).path())
+  expect(cells).toEqual(['=a', 'b', 'c', 'd', 'e', 'e', '=2*3', '0049', -1.5, '9007199254740993', 'AP8=', '@x'])
+  await page.getByRole('button', { name: 'Copy', exact: true }).click()
+  await expect.poll(clipboard).toBe(`'=a\tb\tc\td\te\te\n'=2*3\t0049\t-1.5\t9007199254740993\tx'00ff'\t'@x`)
+  await cell(page, 0, 0).dblclick()
+  await page.getByRole('button', { name: 'Copy without formulas' }).click()
+  await expect.poll(clipboard).toBe(`'=2*3`)
+  await page.keyboard.press('Escape')
+
+  await write(page, `DELETE FROM sql_items WHERE name = 'exported' RETURNING printf('%.40000c', 'a') AS long`)
+  await page.keyboard.press(runKey)
+  await expect(page.getByRole('status').filter({ hasText: '1 row changed' })).toBeVisible()
+  await expect(cell(page, 0, 0)).toContainText('aaa')
+  await page.getByRole('button', { name: 'Excel' }).click()
+  await expect(page.getByText('"long" in row 1 is longer')).toBeVisible()
 })
 
 test('marks the token that caused an error, and does not run the statements after it', async ({ page, cluster }) => {

@@ -13,7 +13,7 @@ public sealed class ShowAllTests
         cluster.ExecuteEverywhere("CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT, score REAL, photo BLOB)");
         cluster.ExecuteEverywhere("INSERT INTO users VALUES (1, 'ann', 1.0, x'00ff'), (2, NULL, 9e999, x'')");
 
-        var result = await cluster.RunAsync("show-all", "--rows");
+        var result = await cluster.RunAsync("show-all");
 
         result.Should().BeEquivalentTo(new { ExitCode = ExitCode.Success, Error = "" });
         result.LastLine.Should().Be("Replicas are identical: 3 nodes, 1 table, 2 rows, at index 10.");
@@ -21,7 +21,22 @@ public sealed class ShowAllTests
     }
 
     [Fact]
-    public async Task Each_table_has_one_line_by_default()
+    public async Task The_first_rows_are_printed_by_default_and_everything_on_request()
+    {
+        await using var cluster = await FakeCluster.StartAsync(2);
+        cluster.ExecuteEverywhere(
+            "CREATE TABLE t AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 600) "
+                + "SELECT 'row ' || i || '.' AS a, printf('%.70c', 'w') AS b FROM n"
+        );
+
+        var (first, all) = (await cluster.RunAsync("show-all"), await cluster.RunAsync("show-all", "--rows", "all"));
+
+        first.Output.Should().Contain("row 20.", Exactly.Twice()).And.NotContain("row 21.").And.Contain("580 more rows");
+        all.Output.Should().Contain("row 600.", Exactly.Twice()).And.Contain(new string('w', 70)).And.NotContain("more rows");
+    }
+
+    [Fact]
+    public async Task Each_table_has_one_line_without_rows()
     {
         await using var cluster = await FakeCluster.StartAsync(3);
         cluster.ExecuteEverywhere("CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT)");
@@ -29,7 +44,7 @@ public sealed class ShowAllTests
         cluster.ExecuteEverywhere("CREATE TABLE items (id INTEGER PRIMARY KEY)");
         cluster.Nodes[1].Execute("INSERT INTO items VALUES (1)");
 
-        var result = await cluster.RunAsync("show-all", "3");
+        var result = await cluster.RunAsync("show-all", "3", "--rows", "0");
 
         result
             .Output.Split('\n')
@@ -52,7 +67,7 @@ public sealed class ShowAllTests
         cluster.ExecuteEverywhere($"INSERT INTO t VALUES (1, 0), (7, {here})");
         cluster.Nodes[2].Execute($"UPDATE t SET v = {there} WHERE id = 7");
 
-        var result = await cluster.RunAsync("show-all", "--rows");
+        var result = await cluster.RunAsync("show-all");
 
         result.ExitCode.Should().Be(ExitCode.Failure);
         result.Output.Should().Contain($"table t: v of the row with rowid 7 is {expected}.");
@@ -106,7 +121,7 @@ public sealed class ShowAllTests
         cluster.Nodes[1].Execute("CREATE INDEX i ON t (v DESC)");
         cluster.Nodes[2].Execute("CREATE INDEX i ON t (v)");
 
-        var result = await cluster.RunAsync("show-all", "--rows");
+        var result = await cluster.RunAsync("show-all");
 
         result.ExitCode.Should().Be(ExitCode.Failure);
         result.Output.Should().Contain("table extra: missing on nodes 1 and 2.");
@@ -121,7 +136,7 @@ public sealed class ShowAllTests
         cluster.ExecuteEverywhere("INSERT INTO t DEFAULT VALUES");
         cluster.Nodes[1].Execute("UPDATE sqlite_sequence SET seq = 5");
 
-        var result = await cluster.RunAsync("show-all", "--rows");
+        var result = await cluster.RunAsync("show-all");
 
         result.ExitCode.Should().Be(ExitCode.Failure);
         result.Output.Should().Contain("table t: its AUTOINCREMENT counter is 1 on node 0, 5 on node 1.");
@@ -133,7 +148,7 @@ public sealed class ShowAllTests
         await using var cluster = await FakeCluster.StartAsync(2);
         cluster.Nodes[0].Execute("CREATE TABLE _distdb_state (v)");
 
-        var result = await cluster.RunAsync("show-all", "--rows");
+        var result = await cluster.RunAsync("show-all");
 
         result.ExitCode.Should().Be(ExitCode.Success);
         result.Output.Should().NotContain("_distdb_");
@@ -146,7 +161,7 @@ public sealed class ShowAllTests
         cluster.ExecuteEverywhere("CREATE VIRTUAL TABLE f USING fts5(t)");
         cluster.Nodes[1].Execute("INSERT INTO f VALUES ('more')");
 
-        var result = await cluster.RunAsync("show-all", "--rows");
+        var result = await cluster.RunAsync("show-all");
 
         result.ExitCode.Should().Be(ExitCode.Failure);
         result.Output.Should().Contain("table f_content: the row with rowid 1 is missing on node 0.");
@@ -162,7 +177,7 @@ public sealed class ShowAllTests
         cluster.Nodes[2].ExecuteLate("INSERT INTO t VALUES (1)");
         cluster.Nodes[2].Index = 9;
 
-        var result = await cluster.RunAsync("show-all", "--rows");
+        var result = await cluster.RunAsync("show-all");
 
         result.ExitCode.Should().Be(ExitCode.Success);
         result.LastLine.Should().Be("Replicas are identical: 3 nodes, 1 table, 1 row, at index 10.");
@@ -189,7 +204,7 @@ public sealed class ShowAllTests
             return null;
         };
 
-        var result = await cluster.RunAsync("show-all", "--rows");
+        var result = await cluster.RunAsync("show-all");
 
         result.ExitCode.Should().Be(ExitCode.Success);
         result.LastLine.Should().EndWith("at index 10 to 11 (there were writes in the meantime).");
@@ -207,7 +222,7 @@ public sealed class ShowAllTests
             return null;
         };
 
-        var result = await cluster.RunAsync("show-all", "--rows");
+        var result = await cluster.RunAsync("show-all");
 
         result.ExitCode.Should().Be(ExitCode.Failure);
         result.Output.Should().Contain("table t: the replicas could not be read at the same log index because of continuous writes.");
@@ -221,7 +236,7 @@ public sealed class ShowAllTests
         cluster.ExecuteEverywhere("CREATE TABLE t (v)");
         await cluster.Nodes[1].DisposeAsync();
 
-        var result = await cluster.RunAsync("show-all", "--rows");
+        var result = await cluster.RunAsync("show-all");
 
         result.ExitCode.Should().Be(ExitCode.Failure);
         result.Output.Should().Contain("cannot be reached: connection refused");
@@ -244,7 +259,7 @@ public sealed class ShowAllTests
                     : null;
         }
 
-        var result = await cluster.RunAsync("show-all", "--rows");
+        var result = await cluster.RunAsync("show-all");
 
         result.ExitCode.Should().Be(ExitCode.Success);
         result.LastLine.Should().Contain("40 rows");
@@ -258,7 +273,7 @@ public sealed class ShowAllTests
         cluster.Nodes[1].Intercept = request =>
             request.Query.Contains("ORDER BY rowid LIMIT", StringComparison.Ordinal) ? new(413, "too_large") : null;
 
-        var result = await cluster.RunAsync("show-all", "--rows");
+        var result = await cluster.RunAsync("show-all");
 
         result.ExitCode.Should().Be(ExitCode.Failure);
         result.Output.Should().Contain("table t: node 1 did not return row 1: detail of too_large.");
@@ -296,7 +311,7 @@ public sealed class ShowAllTests
         cluster.ExecuteEverywhere("CREATE TABLE t (v)");
         cluster.ExecuteEverywhere("INSERT INTO t VALUES ('a' || char(27) || '[31m' || char(10) || '[b]')");
 
-        var result = await cluster.RunAsync("show-all", "--rows");
+        var result = await cluster.RunAsync("show-all");
 
         result.Output.Should().NotContain("\u001b").And.Contain(@"a\u001b[31m\n[b]");
     }

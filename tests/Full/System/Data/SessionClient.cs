@@ -60,10 +60,15 @@ internal sealed class SessionClient(Func<string, Task<string>> execute, Func<Val
     {
         var settings = new ConnectionSettings([node.Address], "", 0, TimeSpan.FromMinutes(1), Json: false, Token: null, Trust: null);
         var (cluster, output) = (await ClusterConnection.OpenAsync(settings, default), new StringWriter());
-        var shell = new ShellSession(cluster, settings, output, TextWriter.Null, isInteractive: true)
+        var shell = new ShellSession(
+            cluster,
+            settings,
+            new(output) { Mode = OutputMode.Csv, HasHeaders = true },
+            TextWriter.Null,
+            isInteractive: true
+        )
         {
             Database = database,
-            Mode = OutputMode.Csv,
         };
         return new(ExecuteAsync, DisposeAsync);
 

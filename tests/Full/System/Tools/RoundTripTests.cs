@@ -145,7 +145,7 @@ public sealed class RoundTripTests(SharedNode shared) : IClassFixture<SharedNode
         var (database, copy, dump) = (NewDatabase(), NewDatabase(), PathOf("dump.sql"));
         (await Cluster.Master.PostAsync($$"""{"command":"create_db","database":"{{database}}"}""")).IsOk.Should().BeTrue();
         var script = $"CREATE TABLE {table} AS SELECT 'kept' AS a; CREATE VIRTUAL TABLE v USING {module}; PRAGMA user_version = 7;";
-        await RunAsync("shell", "--database", database, "-c", script, "-c", $".dump {dump}");
+        await RunAsync("shell", "--database", database, "-c", script, "-c", $".once {dump}", "-c", ".dump");
 
         await RunAsync("import", copy, dump);
         var query = $"SELECT * FROM {table}, pragma_user_version";
@@ -166,7 +166,17 @@ public sealed class RoundTripTests(SharedNode shared) : IClassFixture<SharedNode
         var (file, dump, backup, copy) = (NewDatabase(), NewDatabase(), NewDatabase(), NewDatabase());
 
         (await RunAsync("import", file, PathOf("old.db"))).Error.Should().Match(Warning).And.NotContain("= off");
-        await RunAsync("shell", "--database", file, "-c", $".dump {PathOf("dump.sql")}", "-c", $".backup {PathOf("backup.db")}");
+        await RunAsync(
+            "shell",
+            "--database",
+            file,
+            "-c",
+            $".once {PathOf("dump.sql")}",
+            "-c",
+            ".dump",
+            "-c",
+            $".backup {PathOf("backup.db")}"
+        );
         (await RunAsync("import", dump, PathOf("dump.sql"))).Error.Should().Match(Warning);
         (await RunAsync("restore", backup, "--from", PathOf("backup.db"))).Error.Should().Match(Warning);
         await RunAsync("shell", "-c", $"CREATE DATABASE {copy} TEMPLATE {file}");
@@ -188,7 +198,7 @@ public sealed class RoundTripTests(SharedNode shared) : IClassFixture<SharedNode
         await RunAsync("shell", "-c", $"CREATE DATABASE {database} WITH foreign_keys = off");
         const string Script = "CREATE TABLE p(id PRIMARY KEY); CREATE TABLE c(p REFERENCES p)";
 
-        var dump = await RunAsync("shell", "--database", database, "-c", Script, "-c", $".dump {PathOf("dump.sql")}");
+        var dump = await RunAsync("shell", "--database", database, "-c", Script, "-c", $".once {PathOf("dump.sql")}", "-c", ".dump");
 
         dump.Error.Should().Contain("CREATE DATABASE name WITH foreign_keys = off");
         await RunAsync("shell", "-c", $"CREATE DATABASE {copy} WITH foreign_keys = off");
@@ -283,7 +293,7 @@ public sealed class RoundTripTests(SharedNode shared) : IClassFixture<SharedNode
         await ShouldHoldAsync(restored, expected, "backed up and restored");
 
         var dump = PathOf("dump.sql");
-        await RunAsync("shell", "--database", restored, "-c", $".dump {dump}");
+        await RunAsync("shell", "--database", restored, "-c", $".once {dump}", "-c", ".dump");
         var isKnownToProgram =
             module is null
             || (await SqliteProgram.RunAsync(":memory:", $"SELECT count(*) FROM pragma_module_list WHERE name = '{module}'")).Trim() == "1";

@@ -5,13 +5,14 @@ import { describe } from '../../api/errors'
 import { exportRows, readAllRows, type ExportFormat } from '../../api/exportRows'
 import { chooseTarget } from '../../api/target'
 import { copyText } from '../../components/clipboard'
-import { saveResult } from '../../components/ResultTools'
+import { csvWarning, saveResult, saveWorkbook } from '../../components/ResultTools'
 import { columnsOf, toTsv, type Result } from '../../components/sqlValues'
 import { rowsText } from '../../format'
 import { DownIcon } from '../../icons'
 import { useConnection } from '../../state/cluster'
 
 interface ExportMenuProps {
+  database: string
   /** The name of the file, without an extension. */
   name: string
   /** The command `search` for all matching rows. */
@@ -23,7 +24,7 @@ interface ExportMenuProps {
 }
 
 /** Exports all rows that match the filters, or only those on the current page. */
-export function ExportMenu({ name, search, count, page }: ExportMenuProps) {
+export function ExportMenu({ database, name, search, count, page }: ExportMenuProps) {
   const connection = useConnection()
   const [isBusy, setBusy] = useState(false)
   const run = async (action: () => Promise<unknown>) => {
@@ -59,14 +60,20 @@ export function ExportMenu({ name, search, count, page }: ExportMenuProps) {
         </Button>
       </Menu.Target>
       <Menu.Dropdown>
-        <Menu.Item onClick={() => void run(() => save('csv'))}>CSV</Menu.Item>
+        <Menu.Item onClick={() => void run(() => save('xlsx'))}>Excel</Menu.Item>
+        <Menu.Item title={csvWarning} onClick={() => void run(() => save('csv'))}>
+          Exact CSV
+        </Menu.Item>
         <Menu.Item onClick={() => void run(() => save('json'))}>JSON</Menu.Item>
         <Menu.Item onClick={() => void run(copy)}>Copy</Menu.Item>
         {count !== page.rows.length && (
           <>
             <Menu.Divider />
             <Menu.Label>Only this page ({pageText})</Menu.Label>
-            <Menu.Item onClick={() => saveResult(page, name, 'csv')}>Page as CSV</Menu.Item>
+            <Menu.Item onClick={() => void run(() => saveWorkbook(connection, database, page, name))}>Page as Excel</Menu.Item>
+            <Menu.Item title={csvWarning} onClick={() => saveResult(page, name, 'csv')}>
+              Page as exact CSV
+            </Menu.Item>
             <Menu.Item onClick={() => saveResult(page, name, 'json')}>Page as JSON</Menu.Item>
             <Menu.Item onClick={() => void copyText(toTsv(page, true), pageText)}>Copy page</Menu.Item>
           </>

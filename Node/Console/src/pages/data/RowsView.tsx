@@ -259,6 +259,7 @@ export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
           </Button>
           {result && (
             <ExportMenu
+              database={database}
               name={table.name}
               search={searchFor(database, table, { condition, sort })}
               count={isWhole ? result.rows.length : counting.count}

@@ -119,7 +119,7 @@ function Done({ run, statement, outcome }: DoneProps) {
           <Button variant="default" size="compact-xs" aria-pressed={isPlanShown} onClick={() => setPlanShown(isShown => !isShown)}>
             {isPlanShown ? 'Hide plan' : 'Plan'}
           </Button>
-          {result && result.columns.length > 0 && <ResultTools result={result} name="result" />}
+          {result && result.columns.length > 0 && <ResultTools result={result} name="result" database={run.target.database} />}
         </Group>
       </div>
       {cut && (

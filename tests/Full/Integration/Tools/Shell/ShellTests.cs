@@ -61,7 +61,7 @@ public sealed class ShellTests : IDisposable
     [Theory]
     [InlineData(".nothing", "Unknown command .nothing")]
     [InlineData(".use", "Usage: .use DB")]
-    [InlineData(".mode fancy", "\"fancy\" is not one of auto, table, json, csv, line.")]
+    [InlineData(".mode fancy", "\"fancy\" is not one of auto, table, json, csv, line, list, tabs, column, box.")]
     [InlineData(".read /nowhere/at/all", "/nowhere/at/all cannot be read")]
     [InlineData("SELECT @a", "The statement has a parameter")]
     [InlineData("COMMIT", "cannot commit - no transaction is active.")]
@@ -102,7 +102,7 @@ public sealed class ShellTests : IDisposable
             );
         var path = Path.Combine(_folder.FullName, "dump.sql");
 
-        var result = await cluster.RunAsync("shell", "-c", $".dump {path}");
+        var result = await cluster.RunAsync("shell", "-c", $".once {path}", "-c", ".dump");
         result.ExitCode.Should().Be(ExitCode.Success, result.Error);
         var loaded = await FakeCluster.RunToolAsync("shell", "--url", cluster.Nodes[0].Address, "-c", $".read {path}");
         loaded.ExitCode.Should().Be(ExitCode.Success, loaded.Error);

@@ -146,20 +146,12 @@ public sealed class ShellScriptTests(SharedNode shared) : IClassFixture<SharedNo
     }
 
     [Fact]
-    public async Task Invalid_UTF_8_is_rejected_by_the_shell_and_preserved_by_import()
+    public async Task Invalid_UTF_8_survives_a_dump_and_UTF_16_is_converted()
     {
         await CreateAsync();
         var script = Path.Combine(_folder.FullName, "script.sql");
-        byte[] latin = [.. "CREATE TABLE t (a);\nINSERT INTO t VALUES ('"u8, 0xe4, .. "');\n"u8];
-        await File.WriteAllBytesAsync(script, latin);
+        (await ExecAsync("CREATE TABLE t AS SELECT CAST(x'e4' AS TEXT) AS a")).IsOk.Should().BeTrue();
 
-        foreach (var command in (string[])["distdb shell --database $DB < script.sql", "distdb shell --database $DB -c '.read script.sql'"])
-        {
-            (await RunAsync(command, exitCode: 1)).Should().Contain("not valid UTF-8");
-        }
-
-        await RunAsync("distdb import $DB script.sql --replace");
-        (await QueryAsync("SELECT hex(a) FROM t")).Should().Be("""[["E4"]]""");
         await RunAsync("distdb shell --database $DB -c .dump > script.sql && distdb import $DB script.sql --replace");
         (await QueryAsync("SELECT hex(a), typeof(a) FROM t")).Should().Be("""[["E4","text"]]""");
 
