@@ -52,7 +52,7 @@ internal static partial class EnvironmentFile
     private static IEnumerable<KeyValuePair<string, string>> Parse(string text) =>
         DotNetEnv.Env.LoadContents(text, DotNetEnv.Env.NoEnvVars().NoClobber());
 
-    /// <summary>Other programs share the file, and each has its own syntax. So only a line with one of our settings must be valid.</summary>
+    /// <summary>Other programs share the file, each with its own syntax, so only the lines of our settings must be valid.</summary>
     private static bool IsUsable(string line, int index)
     {
         try

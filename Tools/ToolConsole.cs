@@ -1,11 +1,11 @@
-using System.Text;
+using System.Text.RegularExpressions;
 using DistDb.Data.Core;
 using Spectre.Console;
 
 namespace DistDb.Tools;
 
 /// <summary>The common text output of all tools.</summary>
-internal static class ToolConsole
+internal static partial class ToolConsole
 {
     /// <summary>Longer values are truncated, so that a row fits on one line. Comparisons use the full value.</summary>
     private const int ValueCharactersMax = 60;
@@ -71,31 +71,22 @@ internal static class ToolConsole
 
     private static string Cut(string text) => text.Length <= ValueCharactersMax ? text : text[..(ValueCharactersMax - 1)] + "…";
 
+    /// <summary>Escapes control characters, so that data cannot control the terminal.</summary>
+    public static string Printable(string text) => Control().Replace(text, Escape);
+
     /// <summary>Like <see cref="Printable"/>, but keeps line breaks and tabs.</summary>
     public static string PrintableLines(string text) =>
-        string.Join('\n', text.Replace("\r\n", "\n").Split('\n').Select(line => string.Join('\t', line.Split('\t').Select(Printable))));
+        Control().Replace(text.Replace("\r\n", "\n"), control => control.Value is "\n" or "\t" ? control.Value : Escape(control));
 
-    /// <summary>Escapes control characters, so that data cannot control the terminal.</summary>
-    public static string Printable(string text)
-    {
-        if (!text.Any(char.IsControl))
+    private static string Escape(Match control) =>
+        control.Value switch
         {
-            return text;
-        }
+            "\n" => @"\n",
+            "\t" => @"\t",
+            "\r" => @"\r",
+            var other => $@"\u{(int)other[0]:x4}",
+        };
 
-        var builder = new StringBuilder();
-        foreach (var character in text)
-        {
-            _ = character switch
-            {
-                '\n' => builder.Append("\\n"),
-                '\t' => builder.Append("\\t"),
-                '\r' => builder.Append("\\r"),
-                _ when char.IsControl(character) => builder.Append("\\u").Append(((int)character).ToString("x4", null)),
-                _ => builder.Append(character),
-            };
-        }
-
-        return builder.ToString();
-    }
+    [GeneratedRegex(@"\p{Cc}")]
+    private static partial Regex Control();
 }

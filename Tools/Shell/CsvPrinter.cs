@@ -18,8 +18,6 @@ internal sealed class CsvPrinter(ShellOutput output) : RowsPrinter(output.Writer
         }
     }
 
-    public override void End() { }
-
     protected override void Take(SqlValue[] row)
     {
         var separator = output.ColumnSeparator;

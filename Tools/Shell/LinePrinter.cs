@@ -7,8 +7,6 @@ namespace DistDb.Tools.Shell;
 /// <param name="cuts">Whether to truncate long values.</param>
 internal sealed class LinePrinter(TextWriter output, bool cuts) : RowsPrinter(output)
 {
-    public override void End() { }
-
     protected override void Take(SqlValue[] row)
     {
         if (Count > 1)

@@ -50,7 +50,7 @@ internal abstract class RowsPrinter(TextWriter output)
     }
 
     /// <summary>Completes the output after the last row.</summary>
-    public abstract void End();
+    public virtual void End() { }
 
     /// <summary>Prints a row, or keeps it for later.</summary>
     protected abstract void Take(SqlValue[] row);

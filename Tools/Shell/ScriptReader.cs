@@ -40,22 +40,28 @@ internal static class ScriptReader
         var splitter = new StatementSplitter();
         var isLineStart = true;
         bool? isDump = null;
+
+        // The first line of the current statement that ends within quotes.
+        int? quoteLine = null;
         await foreach (var line in ReadLinesAsync(reader, cancellation))
         {
+            var number = splitter.Line;
             var isCommand = isLineStart && splitter.IsBetween && IsCommand(line);
             isLineStart = line[^1] is '\r' or '\n';
             if (isCommand)
             {
-                yield return new(line.Trim(), splitter.Line);
+                yield return new(line.Trim(), number);
             }
 
             // Of a command, the splitter only counts the line.
             foreach (var statement in splitter.AddLine(isCommand ? "\n" : line))
             {
+                quoteLine = null;
                 yield return Check(statement);
             }
 
             // After a missing quote, the rest of the file is one statement.
+            quoteLine ??= splitter.Pending.IsQuoted && isLineStart ? number : null;
             if (splitter.Pending.Length > HttpLimits.BodyBytesLimit)
             {
                 throw Unfinished($"is longer than the {HttpLimits.BodyBytesLimit >> 20} MiB that a node can accept");
@@ -75,7 +81,7 @@ internal static class ScriptReader
         InvalidDataException Unfinished(string problem) =>
             new(
                 $"line {splitter.Pending.Line}: The statement {problem}, so it was not executed. Check whether the closing quote of a "
-                    + $"value in line {splitter.LongQuoteLine ?? splitter.Line} is missing."
+                    + $"value in line {quoteLine ?? splitter.Line} is missing, or the file was cut short."
             );
 
         ScriptStatement Check(ScriptStatement statement)

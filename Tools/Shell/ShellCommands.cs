@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.RegularExpressions;
 using DistDb.Data;
 using DistDb.Data.Core;
 using DistDb.Node.Database.Statements;
@@ -22,7 +23,7 @@ internal sealed record ShellCommand(
 );
 
 /// <summary>The shell's dot commands. To add one, add a line to <see cref="All"/>.</summary>
-internal sealed class ShellCommands
+internal sealed partial class ShellCommands
 {
     /// <summary>Maximum nesting of <c>.read</c>; stops scripts that read themselves.</summary>
     private const int DepthMax = 20;
@@ -67,14 +68,7 @@ internal sealed class ShellCommands
             ),
             new(".backup", "FILE", "Save the database to a SQLite file", 1, 1, BackUpAsync),
             new(".timer", "on|off", "Show the execution time of each statement", 0, 1, SetTimerAsync),
-            new(
-                ".mode",
-                "[MODE]",
-                "Output format: table, line, json, csv, list or tabs; auto prints a table if it fits, otherwise lines",
-                0,
-                1,
-                SetModeAsync
-            ),
+            new(".mode", "[MODE]", "Output format: table, line, json, csv, list, tabs, or auto for table or line", 0, 1, SetModeAsync),
             new(".headers", "on|off", "Print the column names in the modes csv, list and tabs", 0, 1, SetHeadersAsync),
             new(".separator", "COLUMN [ROW]", "The separators of these modes; \\t is a tab", 1, 2, SetSeparatorsAsync),
             new(".help", "", "This list", 0, 0, HelpAsync),
@@ -126,29 +120,12 @@ internal sealed class ShellCommands
     /// <c>.separator</c> keeps it.</summary>
     private static string[] Words(string line)
     {
-        var words = new List<string>();
         line = line.StartsWith(".se", StringComparison.OrdinalIgnoreCase) ? line : line.TrimEnd().TrimEnd(';');
-        for (var i = 0; i < line.Length; )
-        {
-            if (char.IsWhiteSpace(line[i]))
-            {
-                i++;
-                continue;
-            }
-
-            var quote = line[i] is '"' or '\'' ? line[i++] : '\0';
-            var end = i;
-            while (end < line.Length && (quote == '\0' ? !char.IsWhiteSpace(line[end]) : line[end] != quote))
-            {
-                end++;
-            }
-
-            words.Add(line[i..end]);
-            i = quote == '\0' ? end : end + 1;
-        }
-
-        return [.. words];
+        return [.. Word().Matches(line).Select(match => match.Groups["word"].Value)];
     }
+
+    [GeneratedRegex("""'(?<word>[^']*)'?|"(?<word>[^"]*)"?|(?<word>\S+)""")]
+    private static partial Regex Word();
 
     private async Task ShowTablesAsync(string[] arguments, CancellationToken cancellation)
     {

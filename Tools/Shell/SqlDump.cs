@@ -44,7 +44,7 @@ internal sealed class SqlDump(ShellSession session, string[] patterns)
     private int _insertTable;
     private bool _hasBegun;
 
-    /// <exception cref="ShellException">The dump failed; the output ends with a comment that says so.</exception>
+    /// <exception cref="ShellException">The dump failed; its output then lacks the COMMIT.</exception>
     public async Task RunAsync(CancellationToken cancellation)
     {
         var databases = await session.SendAsync(
@@ -74,11 +74,6 @@ internal sealed class SqlDump(ShellSession session, string[] patterns)
             catch (SchemaChangedException)
             {
                 throw new ShellException("The schema changed repeatedly during the dump; try again later.");
-            }
-            catch (Exception e) when (_hasBegun && e is not IOException)
-            {
-                WriteLine("-- INCOMPLETE: the dump was interrupted. Do not use it.");
-                throw;
             }
         }
     }

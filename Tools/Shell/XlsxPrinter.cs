@@ -8,8 +8,6 @@ internal sealed class XlsxPrinter(StreamWriter output, XlsxRowsWriter workbook) 
 {
     public override void Begin(IReadOnlyList<string> columns) => workbook.Begin(columns);
 
-    public override void End() { }
-
     protected override void Take(SqlValue[] row)
     {
         workbook.Write(row);

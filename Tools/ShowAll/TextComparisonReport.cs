@@ -3,12 +3,10 @@ using Spectre.Console;
 
 namespace DistDb.Tools.ShowAll;
 
-/// <summary>Prints one line for each table, or its rows, with a summary in the last line.</summary>
+/// <summary>Prints the rows of each table and replica, with a summary in the last line.</summary>
 /// <param name="rowsMax">The rows to print of each table. With <see cref="int.MaxValue"/>, long values are not shortened either.</param>
 internal sealed class TextComparisonReport(TextWriter output, int rowsMax) : IComparisonReport
 {
-    private const int NameWidth = 32;
-
     private static readonly Style _good = new(Color.Green);
     private static readonly Style _bad = new(Color.Red);
     private static readonly Style _quiet = new(Color.Grey);
@@ -18,18 +16,6 @@ internal sealed class TextComparisonReport(TextWriter output, int rowsMax) : ICo
 
     public void Add(TableComparison table)
     {
-        if (rowsMax == 0)
-        {
-            var name = table.Database == "main" ? table.Table : $"{table.Database}.{table.Table}";
-            var counts = table.Contents.Select(content => content.RowCount).Distinct().ToArray();
-            var rows = counts is [{ } count] ? Count(count, "row") : "different numbers of rows";
-            _console.Line(
-                $"{name.PadRight(NameWidth)} {rows}{(table.Finding is null ? "" : "  differs")}",
-                table.Finding is null ? Style.Plain : _bad
-            );
-            return;
-        }
-
         _console.Line(table.Database == "main" ? $"Table {table.Table}" : $"Table {table.Table} of database {table.Database}", _heading);
         foreach (var content in table.Contents)
         {
@@ -76,7 +62,7 @@ internal sealed class TextComparisonReport(TextWriter output, int rowsMax) : ICo
             table.Write(output, isCsv: false);
         }
 
-        if (content.RowCount - content.Rows.Count is > 0 and var more)
+        if (rowsMax > 0 && content.RowCount - content.Rows.Count is > 0 and var more)
         {
             _console.Line($"… and {Count(more, "more row")}", _quiet);
         }

@@ -48,9 +48,6 @@ internal sealed class StatementSplitter
     /// <summary>The incomplete statement: its first line, its length, and whether it ends within quotes.</summary>
     public (int Line, int Length, bool IsQuoted) Pending => (_startLine, _text.Length, _state == State.Quoted);
 
-    /// <summary>The first line of the incomplete statement that ends within quotes; null if there is none.</summary>
-    public int? LongQuoteLine { get; private set; }
-
     /// <summary>All statements in a text. The last one may be incomplete.</summary>
     public static IEnumerable<ScriptStatement> Split(string text)
     {
@@ -103,10 +100,7 @@ internal sealed class StatementSplitter
                 yield return Finish();
             }
 
-            if (c == '\n')
-            {
-                CountLine();
-            }
+            Line += c == '\n' ? 1 : 0;
         }
     }
 
@@ -120,7 +114,7 @@ internal sealed class StatementSplitter
         if (line.EndsWith('\r'))
         {
             _ = _state == State.LineComment && Take('\n');
-            CountLine();
+            Line++;
         }
 
         return statements;
@@ -134,15 +128,8 @@ internal sealed class StatementSplitter
         return rest;
     }
 
-    private void CountLine()
-    {
-        LongQuoteLine ??= _state == State.Quoted ? Line : null;
-        Line++;
-    }
-
     private ScriptStatement Finish()
     {
-        LongQuoteLine = null;
         var statement = new ScriptStatement(_text.ToString().TrimEnd(_blanks), _startLine);
         _text.Clear();
         _word.Clear();

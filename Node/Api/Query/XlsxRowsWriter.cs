@@ -23,7 +23,6 @@ internal sealed partial class XlsxRowsWriter : IDisposable
 
     private readonly ForwardStream _pending = new();
     private readonly Spreadsheet _workbook;
-    private readonly StyleId _header;
     private readonly StyleId _integer;
     private IReadOnlyList<string> _columns = [];
     private int _sheetCount;
@@ -33,7 +32,6 @@ internal sealed partial class XlsxRowsWriter : IDisposable
     {
         var options = new SpreadCheetahOptions { PreserveStringWhitespace = true, DocumentProperties = null };
         _workbook = Spreadsheet.CreateNewAsync(_pending, options).AsTask().GetAwaiter().GetResult();
-        _header = _workbook.AddStyle(new() { Font = { Bold = true } });
 
         // The general format shows integers of more than 11 digits with an exponent.
         _integer = _workbook.AddStyle(new() { Format = NumberFormat.Standard(StandardNumberFormat.NoDecimalPlaces) });
@@ -86,7 +84,7 @@ internal sealed partial class XlsxRowsWriter : IDisposable
     private void BeginSheet()
     {
         Complete(_workbook.StartWorksheetAsync($"Sheet{++_sheetCount}", new() { FrozenRows = 1, DefaultColumnWidth = ColumnWidth }));
-        Complete(_workbook.AddHeaderRowAsync(_columns.Select(TextOf).ToArray(), _header));
+        Complete(_workbook.AddHeaderRowAsync(_columns.Select(TextOf).ToArray()));
     }
 
     private StyledCell CellOf(SqlValue value, int column) =>

@@ -30,9 +30,9 @@ internal static class TypedSql
         {
             if (tokens.Take() is (SqlTokenKind.Word, var word) && word.AsSpan().IndexOfAny(_invisible) is >= 0 and var at)
             {
-                return $"Line {sql.AsSpan(0, tokens.PreviousEnd).Count('\n') + 1} of the statement contains the invisible character "
-                    + $"U+{(int)word[at]:X4}, which SQLite would take for a part of a name. The statement was not executed. Replace the "
-                    + "character with a normal space, or quote the name if it really contains one.";
+                return $"The statement contains the invisible character U+{(int)word[at]:X4} in its line "
+                    + $"{sql.AsSpan(0, tokens.PreviousEnd).Count('\n') + 1}, which SQLite would take for a part of a name. It was not "
+                    + "executed. Replace the character with a normal space, or quote the name if it really contains one.";
             }
         }
 

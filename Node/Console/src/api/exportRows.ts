@@ -65,7 +65,8 @@ export async function exportRows(connection: Connection, search: object, format:
 }
 
 /**
- * Has a node write a result from memory as a workbook. It sends the rows and not their statement, which may write, or return other rows now.
+ * Has a node write a result from memory as a workbook. It sends the rows and not their statement, which may write, or
+ * return other rows now.
  * @param database Any database that the user may read.
  * @throws FileError The rows do not fit into a request.
  */
@@ -82,12 +83,9 @@ export async function toWorkbook(connection: Connection, database: string, { col
     })
   } catch (error) {
     const isTooLarge = error instanceof ApiError && error.message.includes('--max-body')
+    const cause = isTooLarge ? 'The rows do not fit into a request' : 'No node responded, or a value has more than 32,767 characters'
     throw isTooLarge || error instanceof UnreachableError
-      ? new FileError(
-          'Export failed',
-          `${isTooLarge ? 'The result is larger than a request may be' : 'No node responded, or a value has more than 32,767 characters'}. ` +
-            'No file was saved. Run the query with distdb shell --xlsx, or export JSON.',
-        )
+      ? new FileError('Export failed', `${cause}. No file was saved. Run the query with distdb shell --xlsx, or export JSON.`)
       : error
   }
 }

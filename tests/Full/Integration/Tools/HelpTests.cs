@@ -79,6 +79,6 @@ public sealed class HelpTests
         groups.Should().HaveCount(2, help);
         groups[0].Should().StartWith("Options:\n").And.Contain("--table").And.Contain("--json").And.NotContain("--url");
         groups[1].Should().StartWith("Connection:\n").And.Contain("--url <url>").And.Contain("--timeout").And.NotContain("--help");
-        help.TrimEnd().Should().EndWith("--rows 20", "examples are last");
+        help.TrimEnd().Should().EndWith("--rows 100", "examples are last");
     }
 }

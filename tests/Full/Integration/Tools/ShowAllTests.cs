@@ -36,7 +36,7 @@ public sealed class ShowAllTests
     }
 
     [Fact]
-    public async Task Each_table_has_one_line_without_rows()
+    public async Task Only_the_counts_are_printed_on_request()
     {
         await using var cluster = await FakeCluster.StartAsync(3);
         cluster.ExecuteEverywhere("CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT)");
@@ -46,11 +46,7 @@ public sealed class ShowAllTests
 
         var result = await cluster.RunAsync("show-all", "3", "--rows", "0");
 
-        result
-            .Output.Split('\n')
-            .Select(line => string.Join(' ', line.Split(' ', StringSplitOptions.RemoveEmptyEntries)))
-            .Should()
-            .Contain(["items different numbers of rows differs", "users 1 row", "Replicas differ."]);
+        result.Output.Should().Contain("Table items\nNode 0: 0 rows\nNode 1: 1 row\nNode 2: 0 rows\n").And.Contain("Replicas differ.");
         result.Output.Should().NotContain("ann");
     }
 

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.Unicode;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
@@ -408,7 +409,12 @@ public sealed class RoundTripTests(SharedNode shared) : IClassFixture<SharedNode
         var script = PathOf("sqlite3.sql");
         var (exitCode, output) = await BashCommand.RunAsync(_folder.FullName, "sqlite3 original.db .dump > sqlite3.sql");
         exitCode.Should().Be(0, output);
-        if (Load(script, PathOf("expected.db")) is not { } error)
+        if (!Utf8.IsValid(await File.ReadAllBytesAsync(script)))
+        {
+            // The program prints invalid text as it is. That looks the same as a script that was saved in another encoding.
+            (await TryRunAsync("import", foreign, script)).Error.Should().Contain("not valid UTF-8");
+        }
+        else if (Load(script, PathOf("expected.db")) is not { } error)
         {
             await RunAsync("import", foreign, script);
             await ShouldHoldAsync(foreign, DatabaseContent.Of(PathOf("expected.db")), "dumped by sqlite3 and imported");

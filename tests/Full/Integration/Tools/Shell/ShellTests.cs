@@ -104,8 +104,7 @@ public sealed class ShellTests : IDisposable
 
         var result = await cluster.RunAsync("shell", "-c", $".once {path}", "-c", ".dump");
         result.ExitCode.Should().Be(ExitCode.Success, result.Error);
-        var loaded = await FakeCluster.RunToolAsync("shell", "--url", cluster.Nodes[0].Address, "-c", $".read {path}");
-        loaded.ExitCode.Should().Be(ExitCode.Success, loaded.Error);
+        cluster.Nodes[0].Execute(await File.ReadAllTextAsync(path));
 
         var compared = await cluster.RunAsync("show-all");
         compared.ExitCode.Should().Be(ExitCode.Success, compared.Output);

@@ -1,5 +1,4 @@
 using System.Text;
-using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Tools.Shell;
 
