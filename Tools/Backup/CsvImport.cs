@@ -43,7 +43,7 @@ internal sealed partial class CsvImport(ConnectionSettings settings, string data
             { Created: true } => [$"Created the table {table}.", $"{count}."],
             _ => [$"{count}."],
         };
-        return string.Join(Environment.NewLine, lines);
+        return string.Join(Environment.NewLine, lines.Select(ToolConsole.Printable));
     }
 
     /// <param name="path">A file or a pipe.</param>
@@ -67,7 +67,7 @@ internal sealed partial class CsvImport(ConnectionSettings settings, string data
             );
             foreach (var warning in answer.Warnings)
             {
-                await error.WriteLineAsync($"Warning: {ForTools(warning)}");
+                await error.WriteLineAsync($"Warning: {ToolConsole.Printable(ForTools(warning))}");
             }
 
             return answer;

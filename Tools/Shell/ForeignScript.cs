@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using DistDb.Data.Core;
+using DistDb.Node.Api.Csv;
 
 namespace DistDb.Tools.Shell;
 
@@ -13,7 +14,7 @@ internal static partial class ForeignScript
     /// <param name="start">The first bytes of the file.</param>
     public static string? FindRefusal(byte[] start)
     {
-        if (start is [(byte)'P', (byte)'K', 3, 4, ..] or [0xd0, 0xcf, 0x11, 0xe0, ..])
+        if (ForeignFile.IsWorkbook(start))
         {
             return "This is a workbook or a ZIP archive, not an SQL script. Unpack an archive first. Save each sheet of a workbook as "
                 + "CSV, and load it with \"distdb import --table\".";

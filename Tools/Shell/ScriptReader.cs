@@ -39,7 +39,7 @@ internal static class ScriptReader
     {
         var splitter = new StatementSplitter();
         var isLineStart = true;
-        bool? isDump = null;
+        var (count, isDump) = (0, false);
 
         // The first line of the current statement that ends within quotes.
         int? quoteLine = null;
@@ -86,9 +86,14 @@ internal static class ScriptReader
 
         ScriptStatement Check(ScriptStatement statement)
         {
-            // Dumps of SQLite begin in this way, and must load whatever their types are.
-            isDump ??= Pragma.Parse(statement.Text) is { Name: Pragma.ForeignKeys, Argument: not null, IsOn: false };
-            return isDump == false && TypedSql.FindRefusal(statement.Text) is { } refusal
+            // Dumps of SQLite begin with these two statements, and must load whatever their types are.
+            isDump = count++ switch
+            {
+                0 => Pragma.Parse(statement.Text) is { Name: Pragma.ForeignKeys, Argument: not null, IsOn: false },
+                1 => isDump && TransactionControl.Parse(statement.Text)?.Verb == TransactionVerb.Begin,
+                _ => isDump,
+            };
+            return !isDump && TypedSql.FindRefusal(statement.Text) is { } refusal
                 ? throw new InvalidDataException($"line {statement.Line}: {refusal}")
                 : statement;
         }

@@ -364,7 +364,10 @@ internal sealed partial class ShellCommands
             throw new ShellException($"There is no file {path}.");
         }
 
-        var import = new CsvImport(_session.Settings with { Urls = _session.Cluster.Nodes }, _session.Database, table, options: []);
+        // Otherwise the node detects the separator.
+        var isChosen = _session.Output is { Mode: OutputMode.Csv or OutputMode.Tabs or OutputMode.List, ColumnSeparator: not "," };
+        var settings = _session.Settings with { Urls = _session.Cluster.Nodes };
+        var import = new CsvImport(settings, _session.Database, table, isChosen ? [("separator", _session.Output.ColumnSeparator)] : []);
         var answer = await import.RunAsync(path, _session.Errors, cancellation);
         _session.HasChangedSchema = true;
         _session.Note(CsvImport.Describe(answer));

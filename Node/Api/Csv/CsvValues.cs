@@ -125,6 +125,13 @@ internal sealed class CsvValues(CsvOptions options)
     /// <summary>Includes a field that is not NULL.</summary>
     public void Add(ReadOnlySpan<char> field, bool isQuoted, long line)
     {
+        var mayBeNumber = WithPoint.IsOpen || WithComma.IsOpen;
+        var mayBeDate = NoDayFirst is null || NoMonthFirst is null;
+        if (!mayBeNumber && !mayBeDate && NoBoolean is not null && !_isAllBase64)
+        {
+            return;
+        }
+
         var text = isQuoted ? field : field.Trim();
         _isAllBase64 = _isAllBase64 && Base64.IsValid(field) && !field.ContainsAny(" \t\r\n");
         if (text.IsEmpty)
@@ -142,7 +149,7 @@ internal sealed class CsvValues(CsvOptions options)
         var boolean = char.IsAsciiDigit(text[0]) ? null : ReadBoolean(text);
         var isTrueOrFalse = boolean is not null && text.Length > "yes".Length;
         (IsTrueOrFalse, HasBoolean) = (IsTrueOrFalse && isTrueOrFalse, HasBoolean || isTrueOrFalse);
-        var isNumber = !isTrueOrFalse && AddNumber(text, line);
+        var isNumber = mayBeNumber && !isTrueOrFalse && AddNumber(text, line);
         HasNumber |= isNumber;
         HasPadding |= text[^1] == '=';
         HasWord = HasWord || (_isAllBase64 && !isNumber && !isTrueOrFalse && text.ContainsAnyExcept("0123456789abcdefABCDEF/"));
@@ -151,7 +158,7 @@ internal sealed class CsvValues(CsvOptions options)
             NoBoolean = new(line, text.ToString());
         }
 
-        if (NoDayFirst is null || NoMonthFirst is null)
+        if (mayBeDate)
         {
             AddDate(text, line);
         }
@@ -169,6 +176,13 @@ internal sealed class CsvValues(CsvOptions options)
     private bool AddNumber(ReadOnlySpan<char> text, long line)
     {
         var withPoint = WithPoint.Add(text, line, stackalloc char[CsvNumber.CharsMax], out var number);
+        if (withPoint && number is { IsInteger: true, Group: '\0' })
+        {
+            // It is the same number with either separator.
+            _ = WithComma.IsOpen && WithComma.Add(number, text, line);
+            return true;
+        }
+
         var withComma = WithComma.Add(text, line, stackalloc char[CsvNumber.CharsMax], out var other);
         if (withPoint && withComma && !number.Plain.SequenceEqual(other.Plain))
         {
@@ -238,18 +252,20 @@ internal sealed class CsvValues(CsvOptions options)
         /// <inheritdoc cref="CsvNumber.IsCode"/>
         public bool HasCode { get; private set; }
 
+        /// <summary>Whether further fields are examined.</summary>
+        internal bool IsOpen => _lead >= LeadMin;
+
         internal bool Add(ReadOnlySpan<char> text, long line, Span<char> buffer, out CsvNumber number)
         {
             number = default;
-            if (
-                _lead < LeadMin
-                || !CsvNumber.TryRead(text, point, buffer, out number)
-                || (number.Currency != 0 && _currency != 0 && number.Currency != _currency)
-            )
+            return IsOpen && (CsvNumber.TryRead(text, point, buffer, out number) ? Add(number, text, line) : AddMisfit(text, line));
+        }
+
+        internal bool Add(scoped in CsvNumber number, ReadOnlySpan<char> text, long line)
+        {
+            if (number.Currency != 0 && _currency != 0 && number.Currency != _currency)
             {
-                Misfit ??= new(line, text.ToString());
-                _lead = Math.Max(_lead - 1, LeadMin - 1);
-                return false;
+                return AddMisfit(text, line);
             }
 
             _lead++;
@@ -260,6 +276,12 @@ internal sealed class CsvValues(CsvOptions options)
             HasDecimals |= number.Fraction.Length > 1;
             HasCode |= number.IsCode;
             return true;
+        }
+
+        private bool AddMisfit(ReadOnlySpan<char> text, long line)
+        {
+            (Misfit, _lead) = (Misfit ?? new(line, text.ToString()), _lead - 1);
+            return false;
         }
     }
 }

@@ -137,6 +137,9 @@ public sealed class TypedSqlTests(SharedCluster shared) : IClassFixture<SharedCl
 
         (await SendAsync(Cluster.Master, "/v2/pipeline", pipeline, zone: null)).Text.Should().NotContain("error");
         (await ImportAsync("dump.sql")).ExitCode.Should().Be(Success);
+
+        _shops.Write("typed.sql", $"PRAGMA foreign_keys=OFF;\n{Legacy};\n");
+        (await ImportAsync("typed.sql")).Error.Should().Contain("INTEGER PRIMARY KEY");
     }
 
     [Fact]

@@ -21,6 +21,16 @@ public sealed class ShellCommandTests(SharedNode shared) : IClassFixture<SharedN
 
     public void Dispose() => _folder.Dispose();
 
+    [Fact]
+    public async Task An_import_uses_the_chosen_separator_and_prints_no_control_characters()
+    {
+        _folder.Write("colons.txt", "a\u001b[31m:b,c\nx:y,z\n");
+
+        var output = await _folder.ShellAsync(".separator :\n.import colons.txt colons\nSELECT \"b,c\" FROM colons;");
+
+        output.Should().Contain("y,z").And.NotContain("\u001b");
+    }
+
     [Theory]
     [InlineData(".mode csv\nSELECT * FROM pets;\n.headers on\nSELECT * FROM pets;\n.header off\nSELECT 1.5;")]
     [InlineData(".mode csv\n.separator ;\n.headers on\nSELECT * FROM pets;\n.mode csv\nSELECT 1, 2;")]
