@@ -68,7 +68,7 @@ internal sealed class CsvDifferences(DistDbDataReader reader)
             _hasBlob |= value.Kind == SqlValueKind.Blob;
             _hasText |= value.Kind == SqlValueKind.Text;
             _hasNumber |= value.Kind is SqlValueKind.Integer or SqlValueKind.Real;
-            if (!_hasBlob && CsvRowsWriter.FieldOf(value) is { } field)
+            if (!_hasBlob && !_values.IsSettled && CsvRowsWriter.FieldOf(value) is { } field)
             {
                 _values.Add(field, isQuoted: true, line: 1);
             }

@@ -29,6 +29,11 @@ internal sealed partial class CsvTable
         {
             for (var i = 0; i < values.Length; i++)
             {
+                if (values[i].IsSettled && i != KeyColumn && !Layout.IsPadded)
+                {
+                    continue;
+                }
+
                 if (rows.TryGet(i, out var field, out var isQuoted))
                 {
                     values[i].Add(field, isQuoted, rows.Line);

@@ -90,6 +90,13 @@ internal sealed class CsvValues(CsvOptions options)
     /// <summary>Whether all fields are base64, and one is not a number, a hexadecimal id or a keyword.</summary>
     public bool HasBase64 => _isAllBase64 && HasWord;
 
+    /// <summary>Whether the fields can only be text, so that further ones need not be added.</summary>
+    public bool IsSettled => !MayBeNumber && !MayBeDate && NoBoolean is not null && !_isAllBase64;
+
+    private bool MayBeNumber => WithPoint.IsOpen || WithComma.IsOpen;
+
+    private bool MayBeDate => NoDayFirst is null || NoMonthFirst is null;
+
     private bool HasPadding { get; set; }
 
     private bool HasWord { get; set; }
@@ -125,13 +132,6 @@ internal sealed class CsvValues(CsvOptions options)
     /// <summary>Includes a field that is not NULL.</summary>
     public void Add(ReadOnlySpan<char> field, bool isQuoted, long line)
     {
-        var mayBeNumber = WithPoint.IsOpen || WithComma.IsOpen;
-        var mayBeDate = NoDayFirst is null || NoMonthFirst is null;
-        if (!mayBeNumber && !mayBeDate && NoBoolean is not null && !_isAllBase64)
-        {
-            return;
-        }
-
         var text = isQuoted ? field : field.Trim();
         _isAllBase64 = _isAllBase64 && Base64.IsValid(field) && !field.ContainsAny(" \t\r\n");
         if (text.IsEmpty)
@@ -149,7 +149,7 @@ internal sealed class CsvValues(CsvOptions options)
         var boolean = char.IsAsciiDigit(text[0]) ? null : ReadBoolean(text);
         var isTrueOrFalse = boolean is not null && text.Length > "yes".Length;
         (IsTrueOrFalse, HasBoolean) = (IsTrueOrFalse && isTrueOrFalse, HasBoolean || isTrueOrFalse);
-        var isNumber = mayBeNumber && !isTrueOrFalse && AddNumber(text, line);
+        var isNumber = MayBeNumber && !isTrueOrFalse && AddNumber(text, line);
         HasNumber |= isNumber;
         HasPadding |= text[^1] == '=';
         HasWord = HasWord || (_isAllBase64 && !isNumber && !isTrueOrFalse && text.ContainsAnyExcept("0123456789abcdefABCDEF/"));
@@ -158,7 +158,7 @@ internal sealed class CsvValues(CsvOptions options)
             NoBoolean = new(line, text.ToString());
         }
 
-        if (mayBeDate)
+        if (MayBeDate)
         {
             AddDate(text, line);
         }
