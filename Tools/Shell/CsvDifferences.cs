@@ -70,7 +70,7 @@ internal sealed class CsvDifferences(DistDbDataReader reader)
             _hasNumber |= value.Kind is SqlValueKind.Integer or SqlValueKind.Real;
             if (!_hasBlob && !_values.IsSettled && CsvRowsWriter.FieldOf(value) is { } field)
             {
-                _values.Add(field, isQuoted: true, line: 1);
+                _values.Add(field, line: 1);
             }
         }
 
@@ -97,7 +97,7 @@ internal sealed class CsvDifferences(DistDbDataReader reader)
                 || (_hasNumber && (kind is CsvKind.Blob or CsvKind.Text || (_hasText && target.Kind == CsvKind.Unknown)))
                     ? $"has values whose types would change if this CSV were imported. {UseDump}"
                 : _hasBlob && kind != CsvKind.Blob ? $"has blobs, which are written in base64. To import them, {Advise("BLOB")}."
-                : (_hasText && !keepsText) || kind is null
+                : (_hasText && !keepsText) || (kind == CsvKind.Date && _values.HasLocalDate) || kind is null
                     ? $"has values that an import would convert or refuse. To keep them, {Advise("TEXT")}."
                 : null;
             return problem is null ? null : $"The column {SqlName.Quote(name)} {problem}";

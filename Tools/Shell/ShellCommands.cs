@@ -60,10 +60,10 @@ internal sealed partial class ShellCommands
             new(".once", "FILE", "Print the next statement or command to a file", 1, 1, (a, _) => Redirect(a, true)),
             new(
                 ".import",
-                "FILE TABLE",
-                "Import a CSV file with a header line into a table, which is created if necessary",
+                "[OPTIONS] FILE TABLE",
+                "Import a CSV file into a table, with the options of distdb import",
                 2,
-                2,
+                int.MaxValue,
                 ImportAsync
             ),
             new(".backup", "FILE", "Save the database to a SQLite file", 1, 1, BackUpAsync),
@@ -100,7 +100,7 @@ internal sealed partial class ShellCommands
             throw new ShellException($"Usage: {command.Name} {command.Arguments}");
         }
 
-        if (command.Name != ".separator" && Array.Find(arguments, word => word.StartsWith('-')) is { } option)
+        if (command.Name is not (".separator" or ".import") && Array.Find(arguments, word => word.StartsWith('-')) is { } option)
         {
             throw new ShellException($"{command.Name} has no options, so nothing was done. If {option} is a file, write ./{option}.");
         }
@@ -358,16 +358,23 @@ internal sealed partial class ShellCommands
             throw new ShellException("Nothing was imported, because PRAGMA query_only is on.");
         }
 
-        var (path, table) = (arguments[0], arguments[1]);
+        var (path, table, options) = CsvOptionGroup.ParseShellCommand(arguments);
         if (!File.Exists(path))
         {
             throw new ShellException($"There is no file {path}.");
         }
 
         // Otherwise the node detects the separator.
-        var isChosen = _session.Output is { Mode: OutputMode.Csv or OutputMode.Tabs or OutputMode.List, ColumnSeparator: not "," };
-        var settings = _session.Settings with { Urls = _session.Cluster.Nodes };
-        var import = new CsvImport(settings, _session.Database, table, isChosen ? [("separator", _session.Output.ColumnSeparator)] : []);
+        if (
+            _session.Output is { Mode: OutputMode.Csv or OutputMode.Tabs or OutputMode.List, ColumnSeparator: not "," and var separator }
+            && !arguments.Contains("--csv")
+            && !options.Exists(option => option.Item1 == "separator")
+        )
+        {
+            options.Add(("separator", separator));
+        }
+
+        var import = new CsvImport(_session.Settings with { Urls = _session.Cluster.Nodes }, _session.Database, table, options);
         var answer = await import.RunAsync(path, _session.Errors, cancellation);
         _session.HasChangedSchema = true;
         _session.Note(CsvImport.Describe(answer));

@@ -37,6 +37,14 @@ internal sealed class CsvColumn
             throw Refusal(placeholder, $"is not a {Noun}", $"If it stands for a missing value, use `null={placeholder.Text}`.");
         }
 
+        if (target is { IsChosen: true, Kind: CsvKind.Other } && !target.Type.Equals("JSON", StringComparison.OrdinalIgnoreCase))
+        {
+            throw CsvFile.Refusal(
+                $"{target.Type} is an unknown type, in which SQLite would turn 007 into 7.",
+                $"For text, use `type={Name}=TEXT`."
+            );
+        }
+
         var numbers = Kind == CsvKind.Number ? ChooseNumbers(style) : null;
         _point = numbers?.Point ?? '.';
         _dates = Kind == CsvKind.Date ? new(ChooseOrder(style), hasShortYears: style.Dates is not null) : null;
@@ -46,7 +54,11 @@ internal sealed class CsvColumn
         }
 
         // CSV has no types, so the exported blobs of a column such as JSONB would silently come back as text.
-        if (Kind == CsvKind.Other ? values.HasBase64 : !isNew && target.Kind == CsvKind.Unknown && Warning is not null)
+        if (
+            Kind == CsvKind.Other
+                ? values.HasBase64
+                : !isNew && target.Kind == CsvKind.Unknown && Kind == CsvKind.Text && !target.IsGenerated && values.HasPaddedBase64
+        )
         {
             throw CsvFile.Refusal($"The values of the column {SqlName.Quote(Name)} look like blobs in base64.", BlobAdvice);
         }
@@ -71,9 +83,11 @@ internal sealed class CsvColumn
 
     /// <summary>A doubt about fields that are imported exactly as they are written; null if there is none.</summary>
     public string? Warning =>
-        Kind == CsvKind.Text && _values.HasPaddedBase64 && Target is { IsGenerated: false, IsChosen: false }
-            ? $"The column {SqlName.Quote(Name)} was read as text, although its values look like blobs in base64. {BlobAdvice}"
-            : null;
+        Kind != CsvKind.Text || Target.IsGenerated || Target.IsChosen ? null
+        : _values.HasPaddedBase64 ? $"The column {SqlName.Quote(Name)} was read as text, although it looks like base64. {BlobAdvice}"
+        : Target.Kind == CsvKind.Unknown && _values is { HasVersions: true, WithPoint.Misfit: null }
+            ? $"The column {SqlName.Quote(Name)} was read as text, because it looks like versions. For numbers, use `type={Name}=REAL`."
+        : null;
 
     private string BlobAdvice => $"For blobs, use `type={Name}=BLOB`. For text, use `type={Name}=TEXT`.";
 
@@ -121,6 +135,20 @@ internal sealed class CsvColumn
             throw Refusal(stray, "is not a number, unlike most of its column", "Correct it.");
         }
 
+        if (numbers.StrayCode is { } code)
+        {
+            throw Refusal(code, "may be a number or a code", $"For numbers, use `type={Name}=REAL`.");
+        }
+
+        if (
+            point is { Misfit: { } grouped, HasInteger: true }
+            && comma is { Misfit: null, Real: null, HasCode: false }
+            && style.Point is null
+        )
+        {
+            throw Refusal(grouped, "may be a number or a code", "For numbers, use `decimal=,`.");
+        }
+
         // Lists such as "1,2" are more common than decimal commas in a file whose separator is a comma.
         if (isNumber && numbers == comma && style is { Separator: ',', Point: null })
         {
@@ -132,7 +160,8 @@ internal sealed class CsvColumn
             { HasValue: false } => CsvKind.Text,
             { HasVersions: false } when isNumber => CsvKind.Number,
             { IsTrueOrFalse: true } when isNew => CsvKind.Boolean,
-            { HasLocalDate: true, HasNumber: false } and ({ NoDayFirst: null } or { NoMonthFirst: null }) when isNew => CsvKind.Date,
+            { HasLocalDate: true, HasNumber: false }
+            and ({ NoDayFirst: null } or { NoMonthFirst: null } or { LocalDateCount: > 1 }) when isNew => CsvKind.Date,
             _ => CsvKind.Text,
         };
     }

@@ -8,7 +8,17 @@ namespace DistDb.Node.Api.Csv;
 /// <param name="hasShortYears">Whether a year can have two digits. Such a date needs an order from the user.</param>
 internal sealed partial class CsvDates(DateOrder order, bool hasShortYears)
 {
-    private static readonly string[] _times = ["", " H:mm", " H:mm:ss.FFFFFFF", " h:mm tt", " h:mm:ss tt"];
+    private static readonly string[] _times =
+    [
+        "",
+        " H:mm",
+        " H:mm:ss.FFFFFFF",
+        " h:mm tt",
+        " h:mm:ss tt",
+        ", h:mm:ss tt",
+        " H:mm:ss.FFFFFFFzz",
+        " H:mm:ss.FFFFFFF 'UTC'",
+    ];
 
     private static readonly ConcurrentDictionary<(DateOrder, bool), string[]> _known = [];
 
@@ -33,10 +43,13 @@ internal sealed partial class CsvDates(DateOrder order, bool hasShortYears)
         for (var i = 0; i < _formats.Length; i++)
         {
             var at = (_last + i) % _formats.Length;
-            if (DateTime.TryParseExact(text, _formats[at], CultureInfo.InvariantCulture, DateTimeStyles.None, out var date))
+            if (DateTime.TryParseExact(text, _formats[at], CultureInfo.InvariantCulture, DateTimeStyles.AdjustToUniversal, out var date))
             {
                 _last = at;
-                return date.ToString(text.Contains(':') ? "yyyy-MM-dd HH:mm:ss.FFFFFFF" : "yyyy-MM-dd", CultureInfo.InvariantCulture);
+                return date.ToString(
+                    _formats[at].Contains('m') ? "yyyy-MM-dd HH:mm:ss.FFFFFFF" : "yyyy-MM-dd",
+                    CultureInfo.InvariantCulture
+                );
             }
         }
 
@@ -49,7 +62,7 @@ internal sealed partial class CsvDates(DateOrder order, bool hasShortYears)
         var days = style.Order == DateOrder.DayFirst ? "d/M" : "M/d";
         string[] starts = [$"{days}/", $"{days.Replace('/', '-')}-", "d.M.", "d MMM ", "d MMMM ", "d-MMM-", "MMM d, ", "MMMM d, "];
         var dates = years.SelectMany(year => starts.Select(start => start + year)).Concat(["yyyy/M/d", "yyyy-M-d", "yyyy.M.d"]);
-        return [.. dates.SelectMany(date => _times.Select(time => date + time))];
+        return [.. dates.SelectMany(date => _times.Select(time => date + time)), "yyyyMMdd", "yyyyMMddHHmmss"];
     }
 
     [GeneratedRegex(@"^[T ]([01][0-9]|2[0-4]):[0-5][0-9](:[0-5][0-9](\.[0-9]+)?)? ?(Z|[+-][0-9][0-9]:[0-9][0-9])?\z")]

@@ -24,7 +24,7 @@ internal sealed record CsvLayout(char Separator, IReadOnlyList<CsvTarget> Column
         var separator = options.Separator ?? FindSeparator(source, table);
         var sample = Sample(source, separator) is [_, ..] records ? records : throw CsvFile.Refusal("The file is empty.");
         var (first, hasHeader) = (sample[0], options.HasHeader != false);
-        var names = hasHeader ? first.Names : NamesByPosition(table, sample.Max(record => record.Names.Length));
+        var names = hasHeader ? first.Names : NamesByPosition(table, sample.Max(record => record.Names.Length), options.Key);
         if (names.Length > ColumnsMax)
         {
             throw CsvFile.Refusal($"Line {first.Line} has {names.Length} columns, but a table can have only {ColumnsMax}.");
@@ -40,6 +40,11 @@ internal sealed record CsvLayout(char Separator, IReadOnlyList<CsvTarget> Column
             throw CsvFile.Refusal($"The file has no column {SqlName.Quote(unknown)}; it has {NameList.Abbreviate(names)}.");
         }
 
+        if (table.Count > 0 && options.Key is { } key && Find(table, key) is null)
+        {
+            throw CsvFile.Refusal($"The table exists, and has no column {SqlName.Quote(key)} as its key.");
+        }
+
         var columns = names.Select(name => Find(table, name) ?? new(name, Type: ""));
         return new(
             separator,
@@ -50,25 +55,34 @@ internal sealed record CsvLayout(char Separator, IReadOnlyList<CsvTarget> Column
             ],
             hasHeader ? first.Fields : null,
             hasHeader && first.IsPadded,
-            AdviseOnHeader(sample)
+            AdviseOnHeader(sample, table)
         );
     }
 
-    /// <summary>If the first record is not the header, that is probably the first of the widest records below it.</summary>
-    private static string AdviseOnHeader(List<Record> sample)
+    /// <summary>Advises to skip lines only if a later one looks like the header, because that would otherwise lose rows.</summary>
+    private static string AdviseOnHeader(List<Record> sample, IReadOnlyList<CsvTarget> table)
     {
-        var skipped = (sample.Skip(1).MaxBy(record => record.Names.Length)?.Line - 1) ?? sample[0].Line;
-        return $"If the header is in line {skipped + 1}, use `skip={skipped}`. If the file has no header, use `header=false`.";
+        var widest = sample.Skip(1).MaxBy(record => record.Names.Length);
+        var header =
+            table.Count > 0 ? sample.Skip(1).FirstOrDefault(record => record.Names.All(name => Find(table, name) is not null))
+            : widest is null || widest.Names.Any(name => CsvValues.IsData(name)) ? null
+            : widest.Names.Length >= 2 * sample[0].Names.Length || FindDoubt(sample) is not null ? widest
+            : null;
+        return (header is null ? "" : $"If the lines above line {header.Line} are only a title, use `skip={header.Line - 1}`. ")
+            + "If the file has no header, use `header=false`.";
     }
 
     private static CsvTarget? Find(IReadOnlyList<CsvTarget> table, string name) =>
         table.FirstOrDefault(column => column.Name == name)
         ?? table.FirstOrDefault(column => column.Name.Equals(name, StringComparison.OrdinalIgnoreCase));
 
-    private static string[] NamesByPosition(IReadOnlyList<CsvTarget> table, int count) =>
-        table.Count == 0 ? [.. Enumerable.Range(1, count).Select(number => $"column{number}")]
-        : count > table.Count(column => !column.IsGenerated) ? [.. table.Select(column => column.Name)]
-        : [.. table.Where(column => !column.IsGenerated).Select(column => column.Name)];
+    /// <summary>A file with fewer fields than the table has columns lacks the generated ones, and the key that numbers the rows.</summary>
+    private static string[] NamesByPosition(IReadOnlyList<CsvTarget> table, int count, string? key)
+    {
+        var stored = table.Where(column => !column.IsGenerated).ToList();
+        var columns = count > stored.Count ? table : stored.Where(column => count == stored.Count || column != Find(table, key ?? ""));
+        return [.. table.Count == 0 ? Enumerable.Range(1, count).Select(n => $"column{n}") : columns.Select(column => column.Name)];
+    }
 
     private static char FindSeparator(CsvSource source, IReadOnlyList<CsvTarget> table)
     {
@@ -95,7 +109,10 @@ internal sealed record CsvLayout(char Separator, IReadOnlyList<CsvTarget> Column
         }
 
         // If none fits, the likeliest one leads to the most helpful error. Below a title, most records have it.
-        var candidates = known.Concat(fitting).Concat(inHeader.OrderByDescending(one => Splits(one.Records)));
+        var candidates = known
+            .OrderBy(one => Splits(one.Records))
+            .Concat(fitting)
+            .Concat(inHeader.OrderByDescending(one => Splits(one.Records)));
         var belowTitle = tries.Where(one => Splits(one.Records) > Math.Max(1, one.Records.Count / 2));
         return candidates.Concat(belowTitle).Append(tries[0]).First().Separator;
 
@@ -130,7 +147,7 @@ internal sealed record CsvLayout(char Separator, IReadOnlyList<CsvTarget> Column
     private static void CheckHeader(List<Record> sample, IReadOnlyList<CsvTarget> table, bool isCertain)
     {
         var (line, _, names) = sample[0];
-        var advice = AdviseOnHeader(sample);
+        var advice = AdviseOnHeader(sample, table);
         if (names.Any(name => name.Contains('\0')))
         {
             throw CsvFile.Refusal($"Line {line} contains NUL characters.", "If the file is text in UTF-16, use `encoding=utf-16`.");
@@ -156,7 +173,7 @@ internal sealed record CsvLayout(char Separator, IReadOnlyList<CsvTarget> Column
         {
             throw CsvFile.Refusal(
                 $"Line {line} may not be the header, because {doubt}.",
-                $"{advice} If line {line} is the header, use `header=true`."
+                $"If it is the header, use `header=true`. {advice}"
             );
         }
     }

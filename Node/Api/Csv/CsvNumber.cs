@@ -35,7 +35,7 @@ internal readonly ref struct CsvNumber
     /// <summary>Whether it is an integer that SQLite would round.</summary>
     public bool IsTooLarge => IsInteger && Whole.Length > 18 && !long.TryParse(Plain, CultureInfo.InvariantCulture, out _);
 
-    /// <summary>Whether it is more likely a code or a phone number, whose spelling matters: <c>007</c>, <c>+49</c> or <c>3e5</c>.</summary>
+    /// <summary>Whether it is more likely a code or a phone number, whose spelling matters: <c>007</c> or <c>+4930123</c>.</summary>
     public bool IsCode { get; private init; }
 
     public SqlValue Value =>
@@ -48,9 +48,10 @@ internal readonly ref struct CsvNumber
     public static bool TryRead(ReadOnlySpan<char> text, char point, Span<char> buffer, out CsvNumber number)
     {
         number = default;
-        var (isInParentheses, currency) = (text is ['(', .., ')'], '\0');
-        text = isInParentheses ? text[1..^1] : text;
+        var currency = '\0';
         text = WithoutCurrency(text, ref currency);
+        var isInParentheses = text is ['(', .., ')'];
+        text = isInParentheses ? WithoutCurrency(text[1..^1], ref currency) : text;
         var sign = !isInParentheses && text is [('-' or '+' or '\u2212') and var first, ..] ? first : '\0';
         text = sign == 0 ? text : WithoutCurrency(text[1..], ref currency);
         if (text.Length is 0 or >= CharsMax)
@@ -93,6 +94,10 @@ internal readonly ref struct CsvNumber
         text.Replace(buffer[length..], point, '.');
         ReadOnlySpan<char> whole = buffer[start..length];
         var digitCount = whole is "0" ? fraction.Trim('0').Length : whole.Length + fraction.TrimEnd('0').Length;
+        var isPhoneOrAddress = (whole.Length >= 7 && (sign == '+' || group == ' ')) || (whole.Length >= 10 && group == '.');
+
+        // 3e5 is rather a hexadecimal id, but an export writes infinity as 9e999.
+        var isOddReal = digitCount > RealDigitsMax || text is [_] || (at == 0 && power.Length == exponent.Length && power is not "999");
         number = new()
         {
             Plain = buffer[..(length + text.Length)],
@@ -101,17 +106,7 @@ internal readonly ref struct CsvNumber
             Group = group,
             Currency = currency,
             IsInteger = text.IsEmpty,
-            IsCode =
-                sign == '+'
-                || whole is ['0', _, ..]
-                || (
-                    text.IsEmpty
-                        ? group == ' ' || (start == 1 && (whole is "0" || (isInParentheses && currency == 0)))
-                        : digitCount > RealDigitsMax
-                )
-                || text is [_]
-                // An export writes infinity as 9e999.
-                || (power.Length == exponent.Length && power is not "999"),
+            IsCode = whole is ['0', _, ..] || (text.IsEmpty ? isPhoneOrAddress || (start == 1 && whole is "0") : isOddReal),
         };
         return true;
     }

@@ -12,6 +12,9 @@ internal sealed class CsvRows(CsvSource source, CsvLayout layout) : IDisposable
     private readonly int _width = layout.Columns.Count;
     private long? _headerLine;
 
+    /// <summary>Whether the file's program quotes every field, so that <c>"",""</c> is an empty row too.</summary>
+    private bool _quotesAll;
+
     /// <summary>Empty lines that are returned as NULL before the file's current record.</summary>
     private long _nullsLeft = -1;
 
@@ -41,8 +44,9 @@ internal sealed class CsvRows(CsvSource source, CsvLayout layout) : IDisposable
             if (isBeforeRows)
             {
                 _headerLine = _file.UsedCount > 0 ? _file.Line : null;
+                _quotesAll = _width > 1 && Enumerable.Range(0, _width).All(_file.IsQuoted);
             }
-            else if (_file.UsedCount > 0 || (source.Options.KeepsEmptyRows && !isBlank))
+            else if (HasValue() || (source.Options.KeepsEmptyRows && !isBlank))
             {
                 // With one column, an empty line between values is a missing value. Those at the end are left by editors.
                 (_nullsLeft, EmptyCount) = (blankCount, EmptyCount - blankCount);
@@ -59,9 +63,9 @@ internal sealed class CsvRows(CsvSource source, CsvLayout layout) : IDisposable
     }
 
     /// <summary>Gets a field of the current row, valid until the next call; returns false for NULL.</summary>
-    public bool TryGet(int column, out ReadOnlySpan<char> field, out bool isQuoted)
+    public bool TryGet(int column, out ReadOnlySpan<char> field)
     {
-        isQuoted = _nullsLeft <= 0 && _file.IsQuoted(column);
+        var isQuoted = _nullsLeft <= 0 && _file.IsQuoted(column);
         field = _nullsLeft > 0 ? default : _file[column];
         if (layout.IsPadded && !isQuoted)
         {
@@ -83,6 +87,8 @@ internal sealed class CsvRows(CsvSource source, CsvLayout layout) : IDisposable
     }
 
     public void Dispose() => _file.Dispose();
+
+    private bool HasValue() => _quotesAll ? Enumerable.Range(0, _file.UsedCount).Any(i => !_file[i].IsEmpty) : _file.UsedCount > 0;
 
     private void Check()
     {

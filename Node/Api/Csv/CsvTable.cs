@@ -23,7 +23,7 @@ internal sealed partial class CsvTable
         CsvValues[] values = [.. targets.Select(_ => new CsvValues(options))];
         Key = table.Count == 0 ? options.Key : null;
         KeyColumn = targets.ToList().FindIndex(target => target.Name.Equals(Key, StringComparison.OrdinalIgnoreCase));
-        var total = 0L;
+        (long Line, int Column) total = default;
         using var rows = Open();
         while (rows.Read())
         {
@@ -34,9 +34,9 @@ internal sealed partial class CsvTable
                     continue;
                 }
 
-                if (rows.TryGet(i, out var field, out var isQuoted))
+                if (rows.TryGet(i, out var field))
                 {
-                    values[i].Add(field, isQuoted, rows.Line);
+                    values[i].Add(field, rows.Line);
                 }
 
                 // SQLite would invent a value for an integer key.
@@ -46,18 +46,20 @@ internal sealed partial class CsvTable
                 }
             }
 
-            total = rows.TryGet(0, out var first, out _) && !targets[0].IsChosen && TotalLabel().IsMatch(first) ? rows.Line : 0;
+            var label = values.Length > 1 && !rows.TryGet(0, out _) ? 1 : 0;
+            total =
+                rows.TryGet(label, out var text) && !targets[label].IsChosen && TotalLabel().IsMatch(text) ? (rows.Line, label) : default;
             if (++RowCount % 1024 == 0)
             {
                 onProgress(rows.Position);
             }
         }
 
-        if (total > 0 && RowCount > 2 && values.Any(one => one.HasNumber))
+        if (total.Line > 0 && RowCount > 2 && values.Any(one => one.HasNumber))
         {
             throw CsvFile.Refusal(
-                $"Line {total} looks like a row of totals, which would be counted twice.",
-                $"Remove that line. If it is an ordinary row, use `type={targets[0].Name}=TEXT`."
+                $"Line {total.Line} looks like a row of totals, which would be counted twice.",
+                $"Remove that line. If it is an ordinary row, use `type={targets[total.Column].Name}=TEXT`."
             );
         }
 
@@ -106,7 +108,7 @@ internal sealed partial class CsvTable
             }
 
             // Spreadsheets do not distinguish an empty text from a missing value.
-            var hasValue = row.TryGet(i, out var field, out _);
+            var hasValue = row.TryGet(i, out var field);
             if (column.Kind == CsvKind.Text && (hasValue || column.Target.IsNotNull))
             {
                 output.WriteByte((byte)SqlValueKind.Text);

@@ -33,7 +33,7 @@ internal sealed partial record CsvTarget(string Name, string Type, bool IsNotNul
         Type.Length == 0 || IsExact ? CsvKind.Unknown
         : Affinities.Of(Type) is Affinity.Text ? CsvKind.Text
         : Affinities.Of(Type) is Affinity.Blob ? CsvKind.Blob
-        : Has("BOOL") ? CsvKind.Boolean
+        : Has("BOOL") || Type.Equals("BIT", StringComparison.OrdinalIgnoreCase) ? CsvKind.Boolean
         : Has("DATE") || Has("TIMESTAMP") ? CsvKind.Date
         : NumberType().IsMatch(Type) ? CsvKind.Number
         : CsvKind.Other;
@@ -42,7 +42,7 @@ internal sealed partial record CsvTarget(string Name, string Type, bool IsNotNul
 
     /// <summary>Affinities would not do, because SQLite takes POINT and INTERVAL for integers, and JSON for a number.</summary>
     [GeneratedRegex(
-        @"\b((TINY|SMALL|MEDIUM|BIG|U)?INT(EGER)?|REAL|FLOAT|DOUBLE|NUMERIC|NUMBER|DEC(IMAL)?|MONEY)\d*\b",
+        @"\b((TINY|SMALL|MEDIUM|BIG|U)?INT(EGER)?|REAL|FLOAT|DOUBLE|NUMERIC|NUMBER|DEC(IMAL)?|MONEY|CURRENCY)\d*\b",
         RegexOptions.IgnoreCase
     )]
     private static partial Regex NumberType();

@@ -81,6 +81,9 @@ internal sealed class CsvValues(CsvOptions options)
     /// <summary>Whether there is a date that must be converted.</summary>
     public bool HasLocalDate { get; private set; }
 
+    /// <summary>The number of such dates before the first field that is none.</summary>
+    public long LocalDateCount { get; private set; }
+
     /// <summary>Whether a field is a plain number. In a date column, that is a Unix time or a Julian day.</summary>
     public bool HasNumber { get; private set; }
 
@@ -101,7 +104,7 @@ internal sealed class CsvValues(CsvOptions options)
 
     private bool HasWord { get; set; }
 
-    /// <summary>Whether there is a field such as <c>1.05</c>, which is no version.</summary>
+    /// <summary>Whether there is a field such as <c>1.05</c> or <c>$1.5</c>, which is no version.</summary>
     private bool HasCents { get; set; }
 
     /// <summary>Returns 1 or 0 for a word such as <c>TRUE</c> or <c>no</c>; otherwise null.</summary>
@@ -124,15 +127,15 @@ internal sealed class CsvValues(CsvOptions options)
     public static bool IsData(ReadOnlySpan<char> text)
     {
         CsvValues values = new(new());
-        values.Add(text, isQuoted: false, line: 0);
+        values.Add(text, line: 0);
         return values is { HasValue: true, IsTrueOrFalse: false }
             && values is { WithPoint.Misfit: null } or { WithComma.Misfit: null } or { NoDayFirst: null } or { NoMonthFirst: null };
     }
 
     /// <summary>Includes a field that is not NULL.</summary>
-    public void Add(ReadOnlySpan<char> field, bool isQuoted, long line)
+    public void Add(ReadOnlySpan<char> field, long line)
     {
-        var text = isQuoted ? field : field.Trim();
+        var text = field.Trim();
         _isAllBase64 = _isAllBase64 && Base64.IsValid(field) && !field.ContainsAny(" \t\r\n");
         if (text.IsEmpty)
         {
@@ -170,7 +173,11 @@ internal sealed class CsvValues(CsvOptions options)
         var isNumber =
             CsvNumber.TryRead(text, '.', stackalloc char[CsvNumber.CharsMax], out var number) && number.Plain.SequenceEqual(text);
         value = isNumber ? number.Value : default;
-        return isNumber && Math.Abs(number.IsInteger && !number.IsTooLarge ? value.Integer : value.Real) is 0 or >= DateNumberMin;
+
+        // Eight or fourteen digits are rather a date like 20260131.
+        return isNumber
+            && number is not { IsInteger: true, Whole.Length: 8 or 14 }
+            && Math.Abs(number.IsInteger && !number.IsTooLarge ? value.Integer : value.Real) is 0 or >= DateNumberMin;
     }
 
     private bool AddNumber(ReadOnlySpan<char> text, long line)
@@ -189,7 +196,7 @@ internal sealed class CsvValues(CsvOptions options)
             TwoNumbers ??= new(line, text.ToString());
         }
 
-        HasCents |= withPoint && number.Fraction is ['0', _, ..];
+        HasCents |= withPoint && (number.Fraction is ['0', _, ..] || number.Currency != 0);
         if (
             withPoint
             && !HasCents
@@ -217,16 +224,19 @@ internal sealed class CsvValues(CsvOptions options)
         NoMonthFirst ??= monthFirst is null ? new(line, text.ToString()) : null;
         TwoDates ??= dayFirst != monthFirst ? new(line, text.ToString()) : null;
         HasLocalDate = true;
+        LocalDateCount += (dayFirst ?? monthFirst) is null ? 0 : 1;
     }
 
     /// <summary>What the fields are as numbers with one decimal separator.</summary>
     internal sealed class Numbers(char point, CsvOptions options)
     {
         /// <summary>A column that has this many more other fields than numbers is text, and is not examined further.</summary>
-        private const int LeadMin = -3;
+        private const int LeadMin = -100;
 
         private long _lead = (options.Point ?? point) == point ? 0 : LeadMin - 1;
         private char _currency;
+        private CsvField? _code;
+        private long _codeCount;
 
         public char Point => point;
 
@@ -250,7 +260,10 @@ internal sealed class CsvValues(CsvOptions options)
         public bool HasDecimals { get; private set; }
 
         /// <inheritdoc cref="CsvNumber.IsCode"/>
-        public bool HasCode { get; private set; }
+        public bool HasCode => _code is not null;
+
+        /// <summary>The first code, if most fields are ordinary numbers and some have decimals.</summary>
+        public CsvField? StrayCode => Misfit is null && HasDecimals && 2 * _codeCount < _lead ? _code : null;
 
         /// <summary>Whether further fields are examined.</summary>
         internal bool IsOpen => _lead >= LeadMin;
@@ -274,7 +287,8 @@ internal sealed class CsvValues(CsvOptions options)
             Real ??= number.IsInteger ? null : new(line, text.ToString());
             HasInteger |= number.IsInteger;
             HasDecimals |= number.Fraction.Length > 1;
-            HasCode |= number.IsCode;
+            _code ??= number.IsCode ? new(line, text.ToString()) : null;
+            _codeCount += number.IsCode ? 1 : 0;
             return true;
         }
 

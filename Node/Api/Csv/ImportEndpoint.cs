@@ -40,8 +40,10 @@ internal sealed class ImportEndpoint(
     private const int PreviewBytes = 1 << 20;
 
     private const string ColumnsSql = """
-        SELECT info.name, info.type, info."notnull", info.type = 'ANY' COLLATE NOCASE AND list.strict, info.hidden > 1,
-            EXISTS (SELECT 1 FROM sqlite_master WHERE tbl_name = ?1 COLLATE NOCASE AND (sql LIKE '%CONFLICT%' OR sql LIKE '%ROLLBACK%')),
+        SELECT info.name, iif(list.type = 'virtual' AND info.type = '', 'TEXT', info.type), info."notnull",
+            info.type = 'ANY' COLLATE NOCASE AND list.strict, info.hidden > 1,
+            EXISTS (SELECT 1 FROM sqlite_master WHERE tbl_name = ?1 COLLATE NOCASE
+                AND (sql LIKE '%CONFLICT%' OR sql LIKE '%RAISE%ROLLBACK%' OR sql LIKE '%RAISE%FAIL%')),
             EXISTS (SELECT 1 FROM pragma_foreign_key_list(?1) WHERE "table" = ?1 COLLATE NOCASE)
         FROM pragma_table_xinfo(?1) AS info, pragma_table_list(?1) AS list
         WHERE info.hidden <> 1 AND list.schema = 'main' ORDER BY info.cid
@@ -188,6 +190,11 @@ internal sealed class ImportEndpoint(
             if (file.RowCount > int.MaxValue || file.Columns.All(column => column.Target.IsGenerated))
             {
                 throw CsvFile.Refusal($"A file needs a column that is not generated, and can have at most {int.MaxValue} rows.");
+            }
+
+            if (file.RowCount == 0 && request.HasFormContentType)
+            {
+                throw CsvFile.Refusal("The file has no rows.", "curl's -d removes the line breaks; use --data-binary @FILE instead.");
             }
 
             var answer = ImportAnswer.Of(name.Value, table, file, topology.Self.Value);

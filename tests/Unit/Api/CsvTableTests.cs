@@ -34,6 +34,8 @@ public sealed class CsvTableTests : IDisposable
     [InlineData("1,Ann\n2,Bob\n", "header=false", "column1 INTEGER, column2 TEXT: 1, 'Ann'; 2, 'Bob'")]
     [InlineData("land,2026\nx,1\n", "header=true", "land TEXT, 2026 INTEGER: 'x', 1")]
     [InlineData("a\n1\n\n2\n\n\n", "", "a INTEGER: 1; NULL; 2")]
+    [InlineData("\"a\",\"b\"\n\"1\",\"x\"\n\"\",\"\"\n", "", "a INTEGER, b TEXT: 1, 'x'")]
+    [InlineData("a;b\n1,25;192.168.100.200\n", "", "a REAL, b TEXT: 1.25, '192.168.100.200'")]
     [InlineData("a,b\n1,2\n,\n", "empty-rows", "a INTEGER, b INTEGER: 1, 2; NULL, NULL")]
     [InlineData("a;b\n1.200;9,50\n", "", "a INTEGER, b REAL: 1200, 9.5")]
     [InlineData("a,b\n1,x\nn/a,n/a\n", "null=n/a", "a INTEGER, b TEXT: 1, 'x'; NULL, NULL")]
@@ -50,6 +52,9 @@ public sealed class CsvTableTests : IDisposable
     [InlineData("$1,200.00|($3.75)|-$1.50", "REAL: 1200.0; -3.75; -1.5")]
     [InlineData("1\u00a0200,50 €|\u22122,00 €", "REAL: 1200.5; -2.0")]
     [InlineData("1,20,000.50|1.5e-07", "REAL: 120000.5; 1.5E-07")]
+    [InlineData("+5.25|-120.10|1.0E10", "REAL: 5.25; -120.1; 10000000000.0")]
+    [InlineData("$9.5|$9.50|\" $(3.00) \"", "REAL: 9.5; 9.5; -3.0")]
+    [InlineData("1 200,50|2 000|(5)", "NUMERIC: 1200.5; 2000; -5")]
     [InlineData("TRUE|false", "BOOLEAN: 1; 0")]
     [InlineData("31/01/2026|01/02/2026 9:05", "DATE: '2026-01-31'; '2026-02-01 09:05:00'")]
     [InlineData("1/31/2026 1:05 PM|Feb 1, 2026", "DATE: '2026-01-31 13:05:00'; '2026-02-01'")]
@@ -83,6 +88,12 @@ public sealed class CsvTableTests : IDisposable
     [InlineData("INTEGER", "007| 5 |TRUE|\"\"|1 200", "7; 5; 1; NULL; 1200")]
     [InlineData("BOOLEAN", "TRUE|no|1|f", "1; 0; 1; 0")]
     [InlineData("DATE", "31/01/2026|01/02/2026|1767225600|2026-01-31 10:00", "'2026-01-31'; '2026-02-01'; 1767225600; '2026-01-31 10:00'")]
+    [InlineData(
+        "DATE",
+        "20260131|2026-01-31 10:00:00+01|1/31/2026, 9:05:00 PM",
+        "'2026-01-31'; '2026-01-31 09:00:00'; '2026-01-31 21:05:00'"
+    )]
+    [InlineData("BIT", "TRUE", "1")]
     [InlineData("DATE", "01/02/26", "'2026-01-02'", "dates=mdy")]
     [InlineData("REAL", "1.200", "1200", "decimal=,")]
     [InlineData("REAL", "n/a", "'n/a'", "type=v=TEXT")]
@@ -105,6 +116,11 @@ public sealed class CsvTableTests : IDisposable
     [InlineData(null, "9.50|#N/A", "Line 3*`null=#N/A`")]
     [InlineData(null, "9.50|about 3.00|1.25", "Line 3, column \"v\": \"about 3.00\" is not a number")]
     [InlineData(null, "1|2|unknown", "Line 4, column \"v\": \"unknown\" is not a number")]
+    [InlineData(null, "tbd|tbd|tbd|tbd|1.25|2.25|3.25|4.25|5.25", "\"tbd\" is not a number")]
+    [InlineData(null, "33.3333333333333333|120.55|9", "Line 2*may be a number or a code*`type=v=REAL`")]
+    [InlineData(null, "1.200.000|3|900", "`decimal=,`")]
+    [InlineData(null, "29/01/2026|30/01/2026|31/02/2026", "Line 4*is not a date")]
+    [InlineData(null, "007", "unknown type", "type=v=string")]
     [InlineData(null, "1.9|1.10", "\"1.10\" may be a number or a version")]
     [InlineData(null, "01/02/2026", "has two meanings")]
     public void A_value_that_does_not_fit_is_named(string? type, string fields, string error, string options = "") =>
@@ -119,6 +135,7 @@ public sealed class CsvTableTests : IDisposable
     [InlineData("1,Ann\n2,Bob\n", "contains the value \"1\"*`header=false`")]
     [InlineData("Sales\nMarch\n\nname,n\nAnn,1\nBob,2\n", "`skip=3`")]
     [InlineData("item,n\ntea,1\ncake,2\nTotal,3\n", "Line 4 looks like a row of totals")]
+    [InlineData("id,item,n\n1,tea,1\n2,cake,2\n,Total,3\n", "Line 4 looks like a row of totals")]
     [InlineData("a,A\n1,2\n", "the name \"a\" twice")]
     [InlineData("a,b\n1,2\na,b\n", "Line 3 repeats the header")]
     [InlineData("a,b\n\"x\ny\",2\n\n1\n", "Line 5 has 1 fields")]
@@ -130,6 +147,20 @@ public sealed class CsvTableTests : IDisposable
     [InlineData("a\n1\n", "not a valid encoding option", "encoding=excel")]
     public void A_layout_that_is_wrong_or_ambiguous_is_named(string csv, string error, string options = "") =>
         Refusal(() => Import(csv, options)).Should().Match($"*{error}*");
+
+    [Fact]
+    public void A_row_that_is_too_long_is_not_taken_for_the_header() =>
+        Refusal(() => Import("name,city\nAnn,Bonn\nCy,Paris,TX\nDi,Oslo,NO\n")).Should().Contain("Line 3 has 3").And.NotContain("skip");
+
+    [Fact]
+    public void The_columns_of_an_existing_table_settle_the_layout()
+    {
+        Import("price\n9,50\n", "", [new("price", "REAL")]).Should().Be("price REAL: 9.5");
+        Import("x,2\n", "header=false&key=id", [new("id", "INTEGER"), new("a", "TEXT"), new("b", "INT")])
+            .Should()
+            .Be("a TEXT, b INT: 'x', 2");
+        Refusal(() => Import("a\nx\n", "key=id", [new("a", "TEXT")])).Should().Contain("no column \"id\"");
+    }
 
     [Fact]
     public void Another_encoding_needs_a_mark_or_the_option()

@@ -76,6 +76,19 @@ public sealed class ImportEndpointTests(SharedCluster shared, EndedTokenTests.Fi
     }
 
     [Fact]
+    public async Task Full_text_columns_get_text_and_a_file_without_its_line_breaks_is_refused()
+    {
+        (await Cluster.Master.ExecAsync("CREATE VIRTUAL TABLE words USING fts5(a)")).IsOk.Should().BeTrue();
+        var form = new StringContent("id,n15,x", null, "application/x-www-form-urlencoded");
+
+        (await ImportAsync(Cluster[1], "table=words", "a\n19.90\n")).IsOk.Should().BeTrue();
+        var joined = await Cluster.Master.SendAsync(new(HttpMethod.Post, "/import/main?table=joined") { Content = form });
+
+        (await Cluster[1].QueryAsync("SELECT a FROM words")).Rows.Should().Be("""[["19.90"]]""");
+        joined.Text.Should().Contain("--data-binary");
+    }
+
+    [Fact]
     public async Task Tokens_need_the_role_and_the_database_of_any_other_write()
     {
         const string Shop = ""","databases":["shop"]""";

@@ -29,6 +29,9 @@ public sealed class ShellCommandTests(SharedNode shared) : IClassFixture<SharedN
         var output = await _folder.ShellAsync(".separator :\n.import colons.txt colons\nSELECT \"b,c\" FROM colons;");
 
         output.Should().Contain("y,z").And.NotContain("\u001b");
+
+        _folder.Write("bare.csv", "title\nn/a,1\n");
+        (await _folder.ShellAsync(".import --csv --skip 1 --header false --null n/a bare.csv bare")).Should().Contain("column2");
     }
 
     [Theory]
