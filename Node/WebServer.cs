@@ -188,7 +188,13 @@ internal static class WebServer
         app.UseCors(cors =>
             cors.SetIsOriginAllowed(origin => app.ApplicationServices.GetRequiredService<ClusterOrigins>().Contains(origin))
                 .WithMethods(HttpMethods.Get, HttpMethods.Post, HttpMethods.Put, HttpMethods.Delete)
-                .WithHeaders(HeaderNames.Authorization, HeaderNames.ContentType, ChangesRequest.LastEventId, RequestNames.ZoneHeader)
+                .WithHeaders(
+                    HeaderNames.Authorization,
+                    HeaderNames.ContentType,
+                    ChangesRequest.LastEventId,
+                    RequestNames.ZoneHeader,
+                    RequestNames.KeyHeader
+                )
                 .WithExposedHeaders(
                     AnswerHeaders.Index,
                     AnswerHeaders.Node,

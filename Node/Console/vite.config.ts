@@ -40,10 +40,9 @@ export default defineConfig({
   server: {
     // For `npm run dev`: forwards API requests to a node. It needs the original host, because it rejects pages of others.
     proxy: Object.fromEntries(
-      ['/query', '/databases', '/status', '/cluster', '/events', '/access', '/tokens', '/backup', '/restore', '/openapi'].map(path => [
-        path,
-        { target: process.env.DISTDB_URL ?? 'http://127.0.0.1:8080', changeOrigin: false },
-      ]),
+      '/query /databases /status /cluster /events /access /tokens /backup /restore /import /openapi'
+        .split(' ')
+        .map(path => [path, { target: process.env.DISTDB_URL ?? 'http://127.0.0.1:8080', changeOrigin: false }]),
     ),
   },
 })

@@ -58,6 +58,8 @@ export interface RequestOptions {
   body?: unknown
   /** A file to send instead of `body`. It is not read into memory. */
   file?: Blob
+  /** The `Idempotency-Key` of a request with a file. */
+  key?: string
   /** Called with the number of bytes of the file that were sent. */
   onProgress?: (bytes: number) => void
   /** The origin of the node. Defaults to the connected node, or another one if that fails. */
@@ -315,12 +317,13 @@ export class Connection {
     let text: string
     try {
       const signal = AbortSignal.any(signals)
+      const headers = { ...this.#headers(), ...(options.key !== undefined && { 'Idempotency-Key': options.key }) }
       response = options.file
-        ? await upload(base + path, options.file, this.#headers(), signal, options.onProgress)
+        ? await upload(base + path, options.file, headers, signal, options.onProgress)
         : await fetch(base + path, {
             method: options.method ?? 'GET',
             headers: {
-              ...this.#headers(),
+              ...headers,
               ...(options.body === undefined ? {} : { 'Content-Type': 'application/json' }),
               ...(options.accept === undefined ? {} : { Accept: options.accept }),
             },

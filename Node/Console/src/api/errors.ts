@@ -45,6 +45,11 @@ export class FileError extends Error {
   }
 }
 
+/** True unless a node has said that it did not execute the request. An error of a proxy, or a lost response, proves nothing. */
+export function mayBeDone(error: unknown): boolean {
+  return !(error instanceof ApiError) || ['outcome_unknown', 'partly_applied', 'internal'].includes(error.code)
+}
+
 /** The title and explanation of any error. */
 export function describe(error: unknown): { title: string; detail: string; code?: ProblemCode } {
   if (error instanceof ApiError) {

@@ -1,5 +1,6 @@
 import { Button, Group, Progress, Stack, Text } from '@mantine/core'
 import { useEffect, useRef, useState, type FormEvent, type ReactNode } from 'react'
+import { FileError } from '../api/errors'
 import type { Database } from '../api/types'
 import { ErrorAlert } from '../components/ErrorAlert'
 import { formatBytes } from '../format'
@@ -18,13 +19,16 @@ export interface ImportFormProps {
   onDone: (message: string, href: string) => void
 }
 
+/** Receives the bytes of the file that are done, or null if that is unknown. `stage` replaces the `progressTitle`. */
+export type OnProgress = (bytes: number | null, stage?: string) => void
+
 interface ImportFrameProps extends Pick<ImportFormProps, 'file' | 'onBusy' | 'onCancel'> {
   action: string
   isDangerous?: boolean
   isReady: boolean
   /** What is happening, such as `Importing`. */
   progressTitle: string
-  run: (onProgress: (bytes: number) => void, signal: AbortSignal) => Promise<void>
+  run: (onProgress: OnProgress, signal: AbortSignal) => Promise<void>
   children: ReactNode
 }
 
@@ -33,7 +37,7 @@ const progressMs = 200
 /** The buttons, progress and errors of an import. */
 export function ImportFrame({ file, onBusy, onCancel, action, isDangerous, isReady, progressTitle, run, children }: ImportFrameProps) {
   const { isBusy, error, run: start } = useAction()
-  const [bytes, setBytes] = useState(0)
+  const [{ bytes, stage }, setProgress] = useState<{ bytes: number | null; stage: string }>({ bytes: 0, stage: progressTitle })
   const abort = useRef<AbortController | null>(null)
   useEffect(() => () => abort.current?.abort(), [])
   const submit = async (event: FormEvent) => {
@@ -44,21 +48,20 @@ export function ImportFrame({ file, onBusy, onCancel, action, isDangerous, isRea
 
     const controller = new AbortController()
     abort.current = controller
-    setBytes(0)
+    setProgress({ bytes: 0, stage: progressTitle })
     onBusy(true)
     let shownAt = 0
     await start(async () => {
       try {
-        await run(sent => {
+        await run((done, title = progressTitle) => {
           if (performance.now() - shownAt > progressMs) {
             shownAt = performance.now()
-            setBytes(sent)
+            setProgress({ bytes: done, stage: title })
           }
         }, controller.signal)
       } catch (e) {
-        if (!controller.signal.aborted) {
-          throw e
-        }
+        const advice = 'Nothing is imported, unless the node was already committing the rows. Check that before you import another file.'
+        throw controller.signal.aborted && e instanceof DOMException ? new FileError('Cancelled', advice) : e
       }
     })
     onBusy(false)
@@ -70,9 +73,9 @@ export function ImportFrame({ file, onBusy, onCancel, action, isDangerous, isRea
         {isBusy && (
           <div>
             <Text size="sm" className="tabular" mb={4} role="status" aria-live="off">
-              {progressTitle}: {formatBytes(bytes)} of {formatBytes(file.size)}
+              {bytes === null ? stage : `${stage}: ${formatBytes(bytes)} of ${formatBytes(file.size)}`}
             </Text>
-            <Progress value={file.size === 0 ? 0 : (100 * bytes) / file.size} animated aria-label="Import progress" />
+            <Progress value={bytes === null ? 100 : (100 * bytes) / Math.max(1, file.size)} animated aria-label="Import progress" />
           </div>
         )}
         <ErrorAlert error={error} />

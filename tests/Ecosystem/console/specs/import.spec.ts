@@ -1,5 +1,4 @@
 import { readFileSync } from 'node:fs'
-import { extname } from 'node:path'
 import { expect, expectAccessible, open, test, type Page } from '../fixtures.ts'
 
 /** Drops a file on the page. */
@@ -17,15 +16,20 @@ async function drop(page: Page, name: string, content: string | Buffer): Promise
   await page.dispatchEvent('body', 'drop', { dataTransfer: data })
 }
 
+async function choose(page: Page, label: string, option: string): Promise<void> {
+  await page.getByRole('combobox', { name: label, exact: true }).click()
+  await page.getByRole('option', { name: option, exact: true }).click()
+}
+
 test('imports a dropped CSV file into a new table with suitable types, and then into the existing one', async ({ page, cluster }) => {
   // Not the master, which must create the table.
   await open(page, cluster.url(1), 'cluster')
   await drop(page, 'My Parts.csv', 'id;name;zip;price;weight\r\n1;"a; ""b""";007;1.10;5\r\n9007199254740993;"";100;2.00;2.5\r\n')
   await expect(page.getByRole('combobox', { name: 'Type of zip' })).toHaveValue('TEXT')
+  await expect(page.getByRole('combobox', { name: 'Primary key' })).toHaveValue('New column')
+  await choose(page, 'Type of price', 'TEXT')
   await expect(page.getByRole('combobox', { name: 'Type of price' })).toHaveValue('TEXT')
-  await page.getByRole('combobox', { name: 'Type of price' }).click()
-  await page.getByRole('option', { name: 'REAL' }).click()
-  await expect(page.getByRole('combobox', { name: 'Type of weight' })).toHaveValue('NUMERIC')
+  await choose(page, 'Primary key', 'id')
   await expect(page.getByText('Creates the table my_parts.')).toBeVisible()
   await expectAccessible(page)
   await page.getByRole('button', { name: 'Import 2 rows' }).click()
@@ -44,27 +48,68 @@ test('imports a dropped CSV file into a new table with suitable types, and then 
   await expect(page.getByText('Rows 1 to 4 (last page)')).toBeVisible()
   const query = 'SELECT CAST(id AS TEXT), name, zip, price, weight FROM my_parts'
   expect((await cluster.send({ command: 'query', query })).rows).toEqual([
-    ['1', 'a; "b"', '007', 1.1, 5],
+    ['1', 'a; "b"', '007', '1.10', 5],
     ['3', 'three', null, null, null],
     ['4', 'four', null, null, null],
-    ['9007199254740993', '', '100', 2, 2.5],
+    ['9007199254740993', '', '100', '2.00', 2.5],
   ])
-  const drafts = "SELECT name FROM sqlite_schema WHERE name LIKE '%_import_%'"
-  expect((await cluster.send({ command: 'query', query: drafts })).rows).toEqual([])
 })
 
-test('imports a long CSV file in several requests, and explains an invalid one', async ({ page, cluster }) => {
+test('imports a large CSV file, although its preview ends within a value', async ({ page, cluster }) => {
   await open(page, cluster.url(0), 'data')
-  await drop(page, 'long.csv', `name,text\n${Array.from({ length: 40_000 }, (_, i) => `n${i},"line\n${'é'.repeat(i % 50)}"`).join('\n')}`)
-  await page.getByRole('button', { name: 'Import 40,000 rows' }).click()
-  await expect(page.getByText('40,000 rows imported into long')).toBeVisible()
-  const query = 'SELECT count(*), max(id), sum(length(text)) FROM long'
-  expect((await cluster.send({ command: 'query', query })).rows).toEqual([[40_000, 40_000, 40_000 * (5 + 24.5)]])
-  await drop(page, 'wrong.csv', 'a,b\n1,2\n1,2,3')
-  await expect(page.getByText('Line 3 has 3 fields, but the first line has 2 columns.')).toBeVisible()
+  const importFile = async (name: string, text: string, expectPreview: () => Promise<void>) => {
+    const chooser = page.waitForEvent('filechooser')
+    await page.getByRole('button', { name: 'Import', exact: true }).click()
+    await (await chooser).setFiles({ name: `${name}.csv`, mimeType: '', buffer: Buffer.from(`name,text\n${`n,"${text}"\n`.repeat(500)}`) })
+    await expectPreview()
+    await page.getByRole('dialog').getByRole('button', { name: 'Import', exact: true }).click()
+    await expect(page.getByText(`500 rows imported into ${name}`)).toBeVisible()
+    const query = `SELECT count(*), sum(length(text)) FROM ${name}`
+    expect((await cluster.send({ command: 'query', query })).rows).toEqual([[500, 500 * text.length]])
+  }
+  await importFile('long_lines', 'ab'.repeat(5000), () => expect(page.getByRole('region', { name: 'Preview' })).toBeVisible())
+  await importFile('many_lines', 'a\n'.repeat(5000), () => expect(page.getByText('the whole file may still be valid')).toBeVisible())
+})
+
+test('shows the errors of a CSV file, and has the options that they name', async ({ page, cluster }) => {
+  await open(page, cluster.url(0), 'data')
+  const alert = page.getByRole('dialog').getByRole('alert')
+  await drop(page, 'twice.csv', 'a,a\n1,2')
+  await expect(alert).toContainText('has the name "a" twice')
+  await expect(page.getByRole('dialog').getByRole('button', { name: 'Import' })).toBeDisabled()
   await page.getByRole('button', { name: 'Cancel' }).click()
-  await drop(page, 'latin.csv', Buffer.from('a\nK\u00f6ln', 'latin1'))
-  await expect(page.getByText('Save it as UTF-8', { exact: false })).toBeVisible()
+
+  await cluster.exec('CREATE TABLE visits (city TEXT, day DATE, price REAL)')
+  await drop(page, 'visits.csv', Buffer.from('Report\ncity;day;price\nK\u00f6ln;01/02/2026;1.200\n;;\nBonn;03/02/2026;n/a\n', 'latin1'))
+  await expect(alert).toContainText('`encoding=windows-1252`')
+  await choose(page, 'Encoding', 'windows-1252')
+  await expect(alert).toContainText('`skip=1`')
+  await page.getByLabel('Skip lines').fill('1')
+  await expect(alert).toContainText('`dates=dmy`')
+  await choose(page, 'Dates', 'dmy')
+  await expect(alert).toContainText('`null=n/a`')
+  await page.getByPlaceholder('such as n/a').fill('n/a')
+  await page.keyboard.press('Enter')
+  await choose(page, 'Decimal', ',')
+  await expect(alert).toContainText('`empty-rows=true`')
+  await page.getByRole('button', { name: 'Import 2 rows' }).click()
+  await expect(page.getByText('2 rows imported into visits')).toBeVisible()
+  expect((await cluster.send({ command: 'query', query: 'SELECT * FROM visits' })).rows).toEqual([
+    ['K\u00f6ln', '2026-02-01', 1200],
+    ['Bonn', '2026-02-03', null],
+  ])
+})
+
+test('adds the rows of a CSV file once if the import is repeated after a lost response', async ({ page, cluster }) => {
+  await cluster.exec('CREATE TABLE repeated (name TEXT)')
+  await open(page, cluster.url(0), 'data')
+  await drop(page, 'repeated.csv', 'name\nAnn')
+  await page.route(/forward=true/, async route => route.fetch({ postData: 'name\nAnn' }).then(() => route.abort()), { times: 1 })
+  await page.getByRole('button', { name: 'Import 1 row' }).click()
+  await expect(page.getByText('Import interrupted')).toBeVisible()
+  await page.getByRole('button', { name: 'Import 1 row' }).click()
+  await expect(page.getByText('1 row imported into repeated')).toBeVisible()
+  expect((await cluster.send({ command: 'query', query: 'SELECT * FROM repeated' })).rows).toEqual([['Ann']])
 })
 
 test('creates a database from an SQL file, or nothing if a statement fails', async ({ page, cluster }) => {
@@ -117,32 +162,20 @@ test('runs an SQL file in an existing database in one transaction', async ({ pag
 const readFixture = (name: string) => readFileSync(new URL(`../../../Fixtures/imports/${name}`, import.meta.url))
 const cases = JSON.parse(readFixture('cases.json').toString()) as {
   file: string
-  type?: string
   values?: object
   error?: string
   warning?: string
 }[]
-for (const [number, { file, type, values = {}, error, warning }] of cases.entries()) {
+for (const [number, { file, values = {}, error, warning }] of cases.entries()) {
   test(`imports fixture ${number}, ${file}, like distdb import`, async ({ page, cluster }) => {
-    const [isCsv, columns] = [file.endsWith('.csv'), Object.keys(values)]
-    const read = (query: string) => cluster.send({ command: 'query', database: isCsv ? 'main' : 'imported', query, consistency: 'strong' })
+    const columns = Object.keys(values)
+    const read = (query: string) => cluster.send({ command: 'query', database: 'imported', query, consistency: 'strong' })
     await cluster.send({ command: 'drop_db', database: 'imported', if_exists: true })
-    await cluster.exec('DROP TABLE IF EXISTS imported')
-    if (type !== undefined) {
-      await cluster.exec(`CREATE TABLE imported (${columns.map(column => `${column} ${type}`).join()})`)
-    }
-
     await open(page, cluster.url(0), 'data')
-    await drop(page, `imported${extname(file)}`, readFixture(file))
-    // The dialog reports an invalid CSV file before it offers to import it.
-    if (!(isCsv && error)) {
-      await page.getByRole('button', { name: isCsv ? /^Import \d+ rows?$/ : 'Create database' }).click()
-    }
-
-    await expect(page.getByText(error ?? /rows? imported into imported|Database "imported" imported/)).toBeVisible()
-    if (error && type !== undefined) {
-      expect((await read('SELECT 1 FROM imported')).rows).toEqual([])
-    } else if (error) {
+    await drop(page, 'imported.sql', readFixture(file))
+    await page.getByRole('button', { name: 'Create database' }).click()
+    await expect(page.getByText(error ?? 'Database "imported" imported')).toBeVisible()
+    if (error) {
       await expect(read('SELECT 1 FROM imported')).rejects.toThrow(/no such table|no_such_database/)
     } else {
       const { rows } = await read(`SELECT ${columns.map(column => `group_concat(quote(${column}), ' ')`).join()} FROM imported`)
@@ -184,17 +217,17 @@ test('creates a database from a SQLite file, and asks before replacing one', asy
   const buffer = await (await page.request.get(`${cluster.url(0)}/backup/stock`)).body()
   await cluster.send({ command: 'drop_db', database: 'stock' })
   await open(page, cluster.url(1), 'master/databases')
-  const choose = async () => {
+  const chooseFile = async () => {
     const chooser = page.waitForEvent('filechooser')
     await page.getByRole('button', { name: /^(Create from file|Import)$/ }).click()
     await (await chooser).setFiles({ name: 'stock.db', mimeType: '', buffer })
   }
-  await choose()
+  await chooseFile()
   await page.getByRole('dialog').getByRole('button', { name: 'Create database' }).click()
   await expect(page.getByText('Database "stock" imported')).toBeVisible()
   await cluster.send({ command: 'exec', database: 'stock', query: 'DELETE FROM items' })
 
-  await choose()
+  await chooseFile()
   await expect(page.getByRole('button', { name: 'Replace database' })).toBeDisabled()
   await page.getByRole('textbox', { name: 'Type stock to replace it' }).fill('stock')
   await page.getByRole('button', { name: 'Replace database' }).click()

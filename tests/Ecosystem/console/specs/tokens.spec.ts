@@ -53,9 +53,8 @@ test('creates the first token and a read-only one, which hides all write control
   await other.getByRole('navigation', { name: 'Databases' }).getByRole('link', { name: 'guarded_rows' }).click()
   await expect(other.getByText('guarded_rows has no rows')).toBeVisible()
   await expect(other.getByRole('button', { name: /Add row|Delete/ })).toHaveCount(0)
-  await other.getByRole('link', { name: 'Query log' }).click()
-  await expect(other.getByRole('option', { name: /guarded_rows/ })).toBeVisible()
-  await other.getByRole('link', { name: 'SQL' }).click()
+  await expect(other.getByRole('link', { name: 'Query log' })).toHaveCount(0)
+  await other.getByRole('link', { name: 'SQL', exact: true }).click()
   await expect(other.getByText('Your token is read-only.', { exact: false })).toBeVisible()
   await other.getByRole('link', { name: 'Master' }).click()
 
