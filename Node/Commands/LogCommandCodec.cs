@@ -106,6 +106,7 @@ internal static class LogCommandCodec
     private const byte OperationAlarm = 22;
     private const byte OperationRepair = 23;
     private const byte OperationResetTime = 24;
+    private const byte OperationSaveNewQuery = 25;
     private const byte BatchHistory = 1;
     private const byte BatchRemembered = 2;
     private const byte BatchProtocol = 4;
@@ -490,8 +491,8 @@ internal static class LogCommandCodec
                 writer.WriteByte(OperationRevokeToken);
                 writer.WriteText(revoke.Name);
                 break;
-            case SaveQueryOperation { Query: var query }:
-                writer.WriteByte(OperationSaveQuery);
+            case SaveQueryOperation { Query: var query, Replaces: var replaces }:
+                writer.WriteByte(replaces ? OperationSaveQuery : OperationSaveNewQuery);
                 writer.WriteText(query.Database);
                 writer.WriteText(query.Name);
                 writer.WriteText(query.Sql);
@@ -610,6 +611,7 @@ internal static class LogCommandCodec
             OperationRecordReads => ReadRecordedReads(ref reader),
             OperationUseSqlite => new UseSqliteOperation(reader.ReadText(), reader.ReadText()),
             OperationSaveQuery => new SaveQueryOperation(ReadQuery(ref reader)),
+            OperationSaveNewQuery => new SaveQueryOperation(ReadQuery(ref reader), Replaces: false),
             OperationDeleteQuery => new DeleteQueryOperation(reader.ReadText(), reader.ReadText()),
             var form => ReadLoad(ref reader, form),
         };

@@ -156,9 +156,12 @@ internal sealed record CreateTokenOperation(
 /// <summary>Revokes a token.</summary>
 internal sealed record RevokeTokenOperation(string Name) : Operation;
 
-/// <summary>Saves a query for all users of its database. Replaces the one with the same name.</summary>
-internal sealed record SaveQueryOperation(SavedQuery Query) : Operation
+/// <summary>Saves a query for all users of its database.</summary>
+/// <param name="Replaces">Whether it replaces a different query with the same name, instead of failing.</param>
+internal sealed record SaveQueryOperation(SavedQuery Query, bool Replaces = true) : Operation
 {
+    public override int Protocol => Replaces ? base.Protocol : ProtocolVersion.KeptQueries;
+
     public override TokenRole NeededRole => TokenRole.Write;
 
     public override string Target => Query.Database;

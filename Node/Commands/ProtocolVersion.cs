@@ -83,6 +83,9 @@ internal static class ProtocolVersion
 
     /// <summary>Gate: a statement can have an <see cref="ImportPart"/>.</summary>
     public const int Imports = Release08;
+
+    /// <summary>Gate: a <see cref="SaveQueryOperation"/> can refuse to replace another query.</summary>
+    public const int KeptQueries = Release08;
 }
 
 /// <summary>

@@ -62,7 +62,7 @@ internal sealed class RandomCommands(int seed)
                 Next(2) == 0
             ),
             5 => new UseSqliteOperation(Text(), Text()),
-            6 => new SaveQueryOperation(new(Text(), Text(), Text())),
+            6 => new SaveQueryOperation(new(Text(), Text(), Text()), Replaces: Text().Length % 2 == 0),
             7 => new DeleteQueryOperation(Text(), Text()),
             8 => new MoveOperation(Text(), new(Bytes(16)), (MoveStep)(1 + Next(5)))
             {

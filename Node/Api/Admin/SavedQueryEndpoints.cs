@@ -20,7 +20,7 @@ internal static class SavedQueryEndpoints
     public static void Map(IEndpointRouteBuilder routes)
     {
         routes.MapGet("/saved-queries", ListAsync).Accepts("consistency").Needs(TokenRole.Read);
-        routes.MapPut("/saved-queries", SaveAsync).Needs(TokenRole.Write);
+        routes.MapPut("/saved-queries", SaveAsync).Accepts("replace").Needs(TokenRole.Write);
         routes.MapDelete("/saved-queries", DeleteAsync).Accepts("name", "database").Needs(TokenRole.Write);
     }
 
@@ -32,7 +32,7 @@ internal static class SavedQueryEndpoints
         return Results.Json(new SavedQueriesAnswer([.. queries]), ApiJsonContext.Default.SavedQueriesAnswer);
     }
 
-    private static async Task<IResult> SaveAsync(HttpContext context, ClusterTopology topology, WriteService writes)
+    private static async Task<IResult> SaveAsync(HttpContext context, ClusterTopology topology, WriteService writes, LocalDatabases local)
     {
         var request = await JsonBody.ReadAsync(
             context,
@@ -57,7 +57,15 @@ internal static class SavedQueryEndpoints
         }
 
         var query = new SavedQuery(DatabaseOf(context, request.Database), name, request.Query);
-        return await ChangeAsync(context, topology, writes, new SaveQueryOperation(query), query.Database, name);
+
+        // Older nodes can only replace, so during an upgrade this node checks the name itself.
+        var replaces =
+            QueryFlag.Read(context.Request, "replace") == true
+            || (
+                topology.Protocol < ProtocolVersion.KeptQueries
+                && !local.SavedQueries.Any(q => q.Database == query.Database && q.Name == name)
+            );
+        return await ChangeAsync(context, topology, writes, new SaveQueryOperation(query, replaces), query.Database, name);
     }
 
     private static async Task<IResult> DeleteAsync(HttpContext context, ClusterTopology topology, WriteService writes)

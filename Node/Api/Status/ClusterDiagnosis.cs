@@ -85,15 +85,17 @@ internal static class ClusterDiagnosis
             return waiting;
         }
 
+        var (majority, writes) = (Majority(status), Writes(nodes));
         Diagnosis[] common =
         [
             Nodes(status),
             .. Waiting(nodes),
             .. OtherCluster(nodes),
             .. NotJoined(status, nodes),
-            Majority(status),
+            majority,
             Master(status),
-            Writes(nodes),
+            // Without a majority, no transaction blocks the writes, but they all fail.
+            .. writes.Ok && !majority.Ok ? (Diagnosis[])[] : [writes],
             Moves(status),
             Check(
                 ProblemKind.NodeBehind,

@@ -46,8 +46,8 @@ internal readonly record struct ColumnValue(string Column, SqlValue Value);
 internal readonly record struct Ordering(string Column, bool IsDescending);
 
 /// <summary>A condition for a column.</summary>
-/// <param name="Values">Any number of values for <see cref="ComparisonOperator.In"/>, two for <see cref="ComparisonOperator.Between"/>,
-/// otherwise one.</param>
+/// <param name="Values">Any number of values for <see cref="ComparisonOperator.In"/> and <see cref="ComparisonOperator.NotIn"/>, two for
+/// <see cref="ComparisonOperator.Between"/>, otherwise one.</param>
 internal sealed record Comparison(string Column, ComparisonOperator Operator, IReadOnlyList<SqlValue> Values);
 
 /// <summary>Comparison operators. Unlike in SQL, NULL equals NULL and differs from all other values.</summary>
@@ -62,5 +62,6 @@ internal enum ComparisonOperator
     Like,
     Contains,
     In,
+    NotIn,
     Between,
 }

@@ -183,10 +183,11 @@ internal static class StructuredJson
             "like" => new(column, ComparisonOperator.Like, [SqlValue.From(StrictJson.ReadText(ref reader, where))]),
             "contains" => new(column, ComparisonOperator.Contains, [SqlValue.From(StrictJson.ReadText(ref reader, where))]),
             "in" => new(column, ComparisonOperator.In, ReadValues(ref reader, where)),
+            "not_in" => new(column, ComparisonOperator.NotIn, ReadValues(ref reader, where)),
             "between" => new(column, ComparisonOperator.Between, ReadRange(ref reader, where)),
             _ => throw StrictJson.Bad(
-                $"Unknown operator \"{where}\". Known operators: eq, ne, gt, gte, lt, lte, like, contains, in, between. For a "
-                    + $"blob, use {{\"base64\": \"...\"}}."
+                $"Unknown operator \"{where}\". Known operators: eq, ne, gt, gte, lt, lte, like, contains, in, not_in, between. "
+                    + $"For a blob, use {{\"base64\": \"...\"}}."
             ),
         };
 

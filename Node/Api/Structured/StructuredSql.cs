@@ -198,6 +198,9 @@ internal static class StructuredSql
         {
             case ComparisonOperator.In:
                 return IsOneOf(column, condition.Values, values);
+            case ComparisonOperator.NotIn:
+                // SQL's NOT IN would never match NULL.
+                return $"NOT coalesce({IsOneOf(column, condition.Values, values)}, 0)";
             case ComparisonOperator.Equal when condition.Values[0].Kind == SqlValueKind.Null:
                 return column + " IS NULL";
             case ComparisonOperator.NotEqual when condition.Values[0].Kind == SqlValueKind.Null:

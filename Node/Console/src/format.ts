@@ -13,9 +13,9 @@ export function rowsText(count: number): string {
   return `${formatInteger(count)} ${count === 1 ? 'row' : 'rows'}`
 }
 
-/** 12, 1.2K, 3.4M: for axes and tiles. */
+/** 0.0004, 12, 1.2K, 3.4M: for axes and tiles. */
 export function formatCompact(value: number): string {
-  return value !== 0 && Math.abs(value) < 10 ? String(Math.round(value * 10) / 10) : compact.format(value)
+  return value !== 0 && Math.abs(value) < 10 ? String(Number(value.toPrecision(2))) : compact.format(value)
 }
 
 /** 0.4 ms, 12 ms, 1.2 s */
@@ -52,6 +52,11 @@ export function formatDuration(seconds: number): string {
 /** A time in the browser's time zone. */
 export function formatTime(iso: string): string {
   return new Date(iso).toLocaleString('en-GB', { dateStyle: 'medium', timeStyle: 'medium' })
+}
+
+/** Converts the times in a node's message from UTC to the browser's time zone. */
+export function withLocalTimes(message: string): string {
+  return message.replace(/\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g, formatTime)
 }
 
 function round(value: number): number {

@@ -8,6 +8,7 @@ import { StrictMode } from 'react'
 import { createRoot } from 'react-dom/client'
 import { Connection } from './api/connection'
 import { App } from './App'
+import { ErrorBoundary } from './components/ErrorBoundary'
 import { nonce } from './nonce'
 import { BackupProvider } from './state/backup'
 import { ClusterProvider } from './state/cluster'
@@ -27,7 +28,9 @@ createRoot(document.getElementById('root')!).render(
       <ClusterProvider connection={connection}>
         <SessionProvider>
           <BackupProvider>
-            <App />
+            <ErrorBoundary>
+              <App />
+            </ErrorBoundary>
           </BackupProvider>
         </SessionProvider>
       </ClusterProvider>

@@ -121,14 +121,13 @@ internal sealed class OperationExecutor(ClusterState state)
                 return state.Tokens.Add([StoredToken.Of(create, entry)], entry, IsLeaving, create.MustBeFirst)?.Reason;
             case RevokeTokenOperation { Name: var name }:
                 return state.Tokens.Remove(name);
-            case SaveQueryOperation { Query: var query }:
+            case SaveQueryOperation { Query: var query, Replaces: var replaces }:
                 if (!state.Registry.Contains(query.Database))
                 {
                     return DatabaseSet.NoSuchDatabase(query.Database);
                 }
 
-                state.Queries.Save(query);
-                return null;
+                return state.Queries.Save(query, replaces);
             case DeleteQueryOperation { Database: var database, Name: var name }:
                 return state.Queries.Delete(database, name);
             default:
@@ -175,7 +174,7 @@ internal sealed class OperationExecutor(ClusterState state)
 
         foreach (var query in load.Arrival.Queries)
         {
-            state.Queries.Save(query);
+            _ = state.Queries.Save(query, replaces: true);
         }
 
         _ = state.Moves.Apply(load.Name, load);

@@ -24,7 +24,13 @@ internal sealed class SavedQueryTable(Connection connection) : IDisposable
         """
     );
 
-    private readonly InternalStatement _save = connection.CreateInternal("INSERT OR REPLACE INTO _distdb_queries VALUES (?1, ?2, ?3)");
+    // Saving the same text again is no conflict, so a client can repeat a request whose response was lost.
+    private readonly InternalStatement _save = connection.CreateInternal(
+        """
+        INSERT OR REPLACE INTO _distdb_queries SELECT ?1, ?2, ?3
+        WHERE ?4 OR NOT EXISTS (SELECT 1 FROM _distdb_queries WHERE database = ?1 AND name = ?2 AND sql <> ?3)
+        """
+    );
 
     private readonly InternalStatement _delete = connection.CreateInternal("DELETE FROM _distdb_queries WHERE database = ?1 AND name = ?2");
 
@@ -86,11 +92,19 @@ internal sealed class SavedQueryTable(Connection connection) : IDisposable
     }
 
     /// <summary>Saves a query.</summary>
+    /// <returns>Why it was not saved, or null.</returns>
     /// <exception cref="StorageFailedException">The file cannot be written.</exception>
-    public void Save(SavedQuery query)
+    public Failure? Save(SavedQuery query, bool replaces)
     {
         _isTouched = true;
-        _save.Bind(1, query.Database).Bind(2, query.Name).Bind(3, query.Sql).Run();
+        _save.Bind(1, query.Database).Bind(2, query.Name).Bind(3, query.Sql).Bind(4, replaces ? 1 : 0).Run();
+        return connection.Changes > 0
+            ? null
+            : new(
+                FailureCode.Conflict,
+                $"The database \"{query.Database}\" already has a different saved query \"{query.Name}\". Nothing was saved; choose "
+                    + "another name, or add ?replace=true to the URL."
+            );
     }
 
     /// <summary>Deletes a query.</summary>

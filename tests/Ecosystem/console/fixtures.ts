@@ -51,6 +51,12 @@ export async function open(page: Page, url: string, path: string): Promise<void>
   await expect(page.getByText(/of \d+ nodes up/)).toBeVisible()
 }
 
+/** Selects an option of a drop-down list. */
+export async function choose(page: Page, label: string, option: string): Promise<void> {
+  await page.getByRole('combobox', { name: label, exact: true }).click()
+  await page.getByRole('option', { name: option, exact: true }).click()
+}
+
 /** Checks that the page has no serious accessibility problems, with the given rules of axe, or by default with all for WCAG AA. */
 export async function expectAccessible(page: Page, ...rules: string[]): Promise<void> {
   // Loading axe and describing the elements that pass take longer than the checks. @axe-core/playwright would load it twice for each call.

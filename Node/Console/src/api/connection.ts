@@ -4,6 +4,7 @@ import { explainBlocked, isPageAt } from './origins'
 import { limitConnections } from './policy'
 import { readEvents } from './stream'
 import { upload } from './upload'
+import { withLastingId } from './writeIds'
 import type { ClusterStatus, Problem } from './types'
 
 /** Timeouts for connecting to the event stream, and between its events. Nodes send two events per second. */
@@ -152,7 +153,7 @@ export class Connection {
 
       const base = this.#candidates().find(b => !failed.has(b) || b === this.#wanted)
       if (base === undefined) {
-        this.#set({ phase: 'lost' })
+        this.#set({ phase: 'lost', cluster: this.#state.cluster && withoutContact(this.#state.cluster) })
         await Promise.race([this.#woken.promise, new Promise(done => setTimeout(done, pauseMs))])
         failed.clear()
         continue
@@ -195,9 +196,17 @@ export class Connection {
     }
   }
 
+  /** Sends a command that writes. If the user repeats it before its outcome is known, it is still executed only once. */
+  write<T>(command: object, options: RequestOptions = {}): Promise<T> {
+    return withLastingId(toJson(command), id => this.request<T>('/query', { ...options, method: 'POST', body: { ...command, id } }))
+  }
+
   async #failOver<T>(path: string, options: RequestOptions): Promise<T> {
     if (options.base !== undefined || !mayBeSentAgain(options)) {
-      return this.#send<T>(options.base ?? this.#state.base ?? this.home, path, options)
+      // Through a tunnel, the connected node is not reachable at its address as a member.
+      const { cluster, node, base } = this.#state
+      const isConnected = cluster?.nodes.some(m => m.id === node && originOf(m.address) === options.base)
+      return this.#send<T>((isConnected ? base : options.base) ?? base ?? this.home, path, options)
     }
 
     let failure: unknown
@@ -313,6 +322,7 @@ export class Connection {
       ...(options.isLong ? [] : [AbortSignal.timeout(requestMs)]),
       ...(options.signal ? [options.signal] : []),
     ]
+    const token = this.#token
     let response: Response
     let text: string
     try {
@@ -349,7 +359,7 @@ export class Connection {
     }
 
     const error = new ApiError(response.status, withMasterState(problemOf(base, response, text), this.#state.cluster))
-    if (error.status === 401 && this.#state.phase === 'live') {
+    if (error.status === 401 && this.#state.phase === 'live' && token === this.#token) {
       this.#set({ phase: 'signed_out' })
       this.#stream?.abort()
     }
@@ -379,6 +389,11 @@ export function originOf(address: string): string {
 /** The origins of all members. */
 export function originsOf(cluster: ClusterStatus | null): string[] {
   return (cluster?.nodes ?? []).map(m => originOf(m.address))
+}
+
+/** What remains true of a status when no node responds: the members. */
+function withoutContact(cluster: ClusterStatus): ClusterStatus {
+  return { ...cluster, leader: null, checks: [], nodes: cluster.nodes.map(m => ({ ...m, reachable: false })) }
 }
 
 function mayBeSentAgain({ method = 'GET', body }: RequestOptions): boolean {

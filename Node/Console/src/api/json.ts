@@ -39,16 +39,36 @@ export class Real {
   }
 }
 
+/** JSON as a user has typed it. Parsing would round large integers, and move names such as `2024` to the front of an object. */
+export class RawJson {
+  /** @throws SyntaxError The text is not JSON. */
+  constructor(readonly text: string) {
+    JSON.parse(text)
+  }
+
+  toString(): string {
+    return this.text
+  }
+}
+
+/** Random, so that no text of a user is taken for a placeholder. */
+const markPrefix = crypto.getRandomValues(new Uint32Array(4)).join('-')
+const marked = new RegExp(`"${markPrefix}:(\\d+)"`, 'g')
+
 /** Converts a value to JSON: bigints as digits, and infinity as 9e999 like the node. */
 export function toJson(value: unknown, indent?: number): string {
   const marks: string[] = []
   // JSON.stringify cannot write bigints, so they are first replaced by unique strings.
-  const mark = (json: string) => `\u0000${marks.push(json) - 1}\u0000`
+  const mark = (json: string) => `${markPrefix}:${marks.push(json) - 1}`
   const text = JSON.stringify(
     value,
     (_, v: unknown) =>
-      typeof v === 'bigint' || v instanceof Real ? mark(v.toString()) : v === Infinity || v === -Infinity ? mark(`${new Real(v)}`) : v,
+      typeof v === 'bigint' || v instanceof Real || v instanceof RawJson
+        ? mark(v.toString())
+        : v === Infinity || v === -Infinity
+          ? mark(`${new Real(v)}`)
+          : v,
     indent,
   )
-  return marks.length === 0 ? text : text.replace(/"\\u0000(\d+)\\u0000"/g, (_, i: string) => marks[Number(i)] ?? '')
+  return marks.length === 0 ? text : text.replace(marked, (_, i: string) => marks[Number(i)] ?? '')
 }

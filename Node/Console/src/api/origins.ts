@@ -1,3 +1,5 @@
+import { isAllowed } from './policy'
+
 /** True if the page was opened at one of these addresses, and not through a tunnel or proxy. Nodes refuse requests from any other page. */
 export function isPageAt(origins: readonly string[]): boolean {
   const placeOf = (origin: string) => origin.replace(/\/\/(localhost|\[::1\])/, '//127.0.0.1')
@@ -15,6 +17,10 @@ export function explainBlocked(origin: string, origins: readonly string[]): stri
       `This page was opened at ${location.origin}, which is not the address of a node, so you are probably using a tunnel or a proxy. ` +
       `The other nodes refuse requests from such a page. Open the console at ${origin}, or point the tunnel or proxy at that address.`
     )
+  }
+
+  if (!isAllowed(origin)) {
+    return 'That node has joined after this page was loaded, and the page may only connect to the nodes that it knew then. Reload the page.'
   }
 
   return origin.startsWith('https:')

@@ -1,5 +1,5 @@
 import { newId } from '../components/newId'
-import { mayBeDone } from './errors'
+import { ApiError, mayBeDone } from './errors'
 
 /** The idempotency keys of writes whose outcome is not known, by their content. */
 const unsettled = new Map<string, string>()
@@ -19,7 +19,8 @@ export async function withLastingId<T>(content: string, send: (id: string) => Pr
     return answer
   } catch (error) {
     // If a repetition is refused, for example without a quorum, the first attempt may still have succeeded.
-    if (!isRepeated && !mayBeDone(error)) {
+    const isSpent = error instanceof ApiError && (error.code === 'result_gone' || error.code === 'id_reused')
+    if (isSpent || (!isRepeated && !mayBeDone(error))) {
       unsettled.delete(content)
     }
 

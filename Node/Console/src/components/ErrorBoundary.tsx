@@ -2,7 +2,7 @@ import { Button } from '@mantine/core'
 import { Component, type ReactNode } from 'react'
 import { ErrorAlert } from './ErrorAlert'
 
-/** Limits an exception during rendering to one page. */
+/** Limits an exception during rendering to one part of the console. */
 export class ErrorBoundary extends Component<{ children: ReactNode }, { error: unknown }> {
   override state = { error: null as unknown }
 

@@ -2,7 +2,7 @@ import { Group, Select, Textarea } from '@mantine/core'
 import type { ReactNode } from 'react'
 import type { Column } from '../api/types'
 import { Suggestions, type Suggest } from './Suggestions'
-import { parse, typedOf, usualKind, type Kind, type Typed } from './typedValues'
+import { editedText, parse, shownText, typedOf, usualKind, type Kind, type Typed } from './typedValues'
 
 const kinds: { value: Kind; label: string }[] = [
   { value: 'text', label: 'Text' },
@@ -42,8 +42,10 @@ export function ValueInput({ column, typed, onChange, mayBeDefault, label, descr
       minRows={1}
       maxRows={8}
       placeholder={typed.kind === 'null' ? 'NULL' : typed.kind === 'default' ? defaultOf(column) : ''}
-      value={typed.text}
-      onChange={event => onChange({ kind: isTyped ? typed.kind : usualKind(column.type), text: event.currentTarget.value })}
+      value={shownText(typed.text)}
+      onChange={event =>
+        onChange({ kind: isTyped ? typed.kind : usualKind(column.type), text: editedText(typed.text, event.currentTarget.value) })
+      }
       {...(autoFocus && { 'data-autofocus': true })}
       spellCheck={false}
       autoComplete="off"

@@ -80,9 +80,19 @@ export function splitStatements(sql: string): StatementText[] {
   return statements
 }
 
-/** The statement at a position, or else the next one, or else the last one. */
-export function statementAt(statements: readonly StatementText[], position: number): StatementText | undefined {
-  return statements.find(s => position <= s.end) ?? statements.at(-1)
+/**
+ * The statement at a position of `sql`, or else the one that ends or begins in the same line. Between the lines of two statements there is
+ * none, because the user could mean either.
+ */
+export function statementAt(sql: string, statements: readonly StatementText[], position: number): StatementText | undefined {
+  const next = statements.find(s => position <= s.end)
+  const previous = statements.findLast(s => s.end < position)
+  if (next === undefined || previous === undefined || position >= next.from) {
+    return next ?? previous
+  }
+
+  const isOneLine = (from: number, to: number) => !sql.slice(from, to).includes('\n')
+  return isOneLine(previous.end, position) ? previous : isOneLine(position, next.from) ? next : undefined
 }
 
 /** A statement of a script, or those between BEGIN and COMMIT, which DistDb executes as one request. */

@@ -24,11 +24,45 @@ export function usualKind(type: string): Kind {
 
 /** Converts a value for editing. */
 export function typedOf(value: SqlValue, { type }: Pick<Column, 'type'>): Typed {
+  // Integers of this size are bigints, so this is a REAL. Without an exponent, it would be read as an integer.
+  if (typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER) {
+    return { kind: 'number', text: value.toExponential() }
+  }
+
   return value === null
     ? { kind: 'null', text: '' }
     : isBlob(value)
       ? { kind: 'blob', text: hexOf(value.base64) }
       : { kind: typeof value === 'string' ? 'text' : 'number', text: textOf(value, type) }
+}
+
+/** A text as a text area shows it: browsers turn all line ends into LF. */
+export function shownText(text: string): string {
+  return text.replace(/\r\n?/g, '\n')
+}
+
+/** Applies the change in a text area to the original text, which keeps its line ends. New lines get its first line end. */
+export function editedText(original: string, shown: string): string {
+  if (!original.includes('\r')) {
+    return shown
+  }
+
+  const before = shownText(original)
+  const shortest = Math.min(before.length, shown.length)
+  let [start, end] = [0, 0]
+  while (start < shortest && before[start] === shown[start]) {
+    start++
+  }
+
+  while (start + end < shortest && before.at(-1 - end) === shown.at(-1 - end)) {
+    end++
+  }
+
+  const units = original.match(/\r\n|[^]/g) ?? []
+  const inserted = shown.slice(start, shown.length - end).replaceAll('\n', /\r\n?|\n/.exec(original)?.[0] ?? '\n')
+  const edited = units.slice(0, start).join('') + inserted + units.slice(units.length - end).join('')
+  // A single CR that comes to stand before an LF would merge with it.
+  return shownText(edited) === shown ? edited : shown
 }
 
 const integer = /^[+-]?\d+$/

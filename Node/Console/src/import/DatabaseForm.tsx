@@ -19,14 +19,16 @@ const validName = /^[A-Za-z0-9_-]{1,64}$/
 export function DatabaseForm({ kind, source, ...props }: ImportFormProps & { kind: 'sqlite' | 'sql'; source?: string }) {
   const { file, master, databases, onDone } = props
   const connection = useConnection()
-  const [name, setName] = useState(() => source ?? nameFrom(file).replace(/[^a-z0-9_]/g, '_'))
+  const [typedName, setName] = useState(() => source ?? nameFrom(file).replace(/[^a-z0-9_]/g, '_'))
+  // Nodes store the names of databases in lower case.
+  const name = typedName.toLowerCase()
   const [confirmed, setConfirmed] = useState('')
   const [isWal, setWal] = useState(false)
   const [isComplete, setComplete] = useState(false)
   useEffect(() => {
     void isInWalMode(file).then(setWal)
   }, [file])
-  const existing = databases.find(d => d.name.toLowerCase() === name.toLowerCase())
+  const existing = databases.find(d => d.name === name)
   const isReplacing = existing !== undefined && kind === 'sqlite'
   const query = new URLSearchParams({
     replace: String(isReplacing),
@@ -85,7 +87,7 @@ export function DatabaseForm({ kind, source, ...props }: ImportFormProps & { kin
               : 'The file becomes this database on all nodes.'
         }
         data={databases.map(d => d.name).filter(n => n !== 'history_query')}
-        value={name}
+        value={typedName}
         error={problem}
         onChange={setName}
         autoFocus

@@ -3,6 +3,7 @@ import { cancelWrite } from '../api/cancelWrite'
 import { longTimeoutMs, type Connection } from '../api/connection'
 import { ApiError, FileError } from '../api/errors'
 import type { RowsAnswer } from '../api/types'
+import { withLastingId } from '../api/writeIds'
 import { newId } from '../components/newId'
 import { quoteName } from '../components/sqlValues'
 import { isBegin, isCommit, splitStatements } from '../components/statements'
@@ -122,11 +123,13 @@ export async function addSql(connection: Connection, master: string, file: Blob,
 
   try {
     const transaction = statements.map(({ text }) => ({ query: text }))
-    const body = { command: 'exec', database, transaction, id: newId(), timeout_ms: longTimeoutMs }
+    const body = { command: 'exec', database, transaction, timeout_ms: longTimeoutMs }
     signal.throwIfAborted()
-    // Aborting the request would not stop the write. Its response reports whether it was cancelled in time.
-    signal.addEventListener('abort', () => void cancelWrite(connection, body.id))
-    await connection.request('/query', { method: 'POST', base: master, body, isLong: true })
+    await withLastingId(JSON.stringify(body), id => {
+      // Aborting the request would not stop the write. Its response reports whether it was cancelled in time.
+      signal.addEventListener('abort', () => void cancelWrite(connection, id))
+      return connection.request('/query', { method: 'POST', base: master, body: { ...body, id }, isLong: true })
+    })
   } catch (error) {
     throw withLine(error, statements)
   }

@@ -1,4 +1,5 @@
 import { lazy, Suspense, useEffect, useState } from 'react'
+import { ErrorBoundary } from '../components/ErrorBoundary'
 import { UploadIcon } from '../icons'
 import { importFile, useImportedFile } from '../state/imports'
 import { useSession } from '../state/session'
@@ -49,9 +50,11 @@ export function DropZone() {
         </div>
       )}
       {file && (
-        <Suspense>
-          <ImportDialog key={`${file.name} ${file.lastModified}`} file={file} onClose={() => importFile(null)} />
-        </Suspense>
+        <ErrorBoundary key={`${file.name} ${file.lastModified}`}>
+          <Suspense>
+            <ImportDialog file={file} onClose={() => importFile(null)} />
+          </Suspense>
+        </ErrorBoundary>
       )}
     </>
   )

@@ -4,31 +4,30 @@ import { CopyButton } from '../components/CopyButton'
 import { KeyIcon } from '../icons'
 import { useSession } from '../state/session'
 
-/** Shows a new token on every page until the user closes the notice. */
+/** Shows each new token on every page until the user closes its notice. */
 export function NewTokenNotice() {
-  const { newToken, showNewToken } = useSession()
-  return (
-    newToken && (
-      <Alert
-        color={newToken.warnings.length > 0 ? 'orange' : 'green'}
-        mb="md"
-        icon={<KeyIcon />}
-        title={`Token "${newToken.name}" created`}
-        withCloseButton
-        closeButtonLabel="Dismiss"
-        onClose={() => showNewToken(null)}
-      >
-        <Text size="sm">Copy it now. It will not be shown again.</Text>
-        {newToken.warnings.map(warning => (
-          <Text key={warning} size="sm" fw={700}>
-            {warning}
-          </Text>
-        ))}
-        <Group gap="xs">
-          <CodeBlock text={newToken.token} label="Token value" />
-          <CopyButton text={newToken.token} />
-        </Group>
-      </Alert>
-    )
-  )
+  const { newTokens, hideNewToken } = useSession()
+  return newTokens.map(newToken => (
+    <Alert
+      key={newToken.token}
+      color={newToken.warnings.length > 0 ? 'orange' : 'green'}
+      mb="md"
+      icon={<KeyIcon />}
+      title={`Token "${newToken.name}" created`}
+      withCloseButton
+      closeButtonLabel="Dismiss"
+      onClose={() => hideNewToken(newToken)}
+    >
+      <Text size="sm">Copy it now. It will not be shown again.</Text>
+      {newToken.warnings.map(warning => (
+        <Text key={warning} size="sm" fw={700}>
+          {warning}
+        </Text>
+      ))}
+      <Group gap="xs">
+        <CodeBlock text={newToken.token} label="Token value" />
+        <CopyButton text={newToken.token} />
+      </Group>
+    </Alert>
+  ))
 }

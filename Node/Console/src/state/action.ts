@@ -6,6 +6,7 @@ interface Action {
   readonly error: unknown
   /** Runs the action. An exception becomes `error`. */
   run(action: () => Promise<unknown>): Promise<void>
+  forgetError(): void
 }
 
 /** The state of an asynchronous action that the user starts. */
@@ -23,5 +24,5 @@ export function useAction(): Action {
       setBusy(false)
     }
   }
-  return { isBusy, error, run }
+  return { isBusy, error, run, forgetError: () => setError(null) }
 }

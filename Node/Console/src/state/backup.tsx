@@ -33,9 +33,10 @@ export function BackupProvider({ children }: { children: ReactNode }) {
   const abort = useRef<AbortController | null>(null)
   const isRunning = status?.phase === 'running'
   useEffect(() => {
-    // Signing out cancels the download.
+    // Signing out cancels the download, and hides its result.
     if (phase === 'signed_out') {
       abort.current?.abort()
+      setStatus(null)
     }
   }, [phase])
   useEffect(() => {

@@ -2,6 +2,7 @@ import { useSyncExternalStore } from 'react'
 import { parseJson, toJson } from '../api/json'
 import type { SqlValue } from '../api/types'
 import { isArrayOf } from '../components/useStored'
+import { Store } from './store'
 
 /** The unsaved values of a row, or its unsaved deletion. */
 export interface RowEdit {
@@ -145,3 +146,6 @@ function isSame(a: SqlValue, b: SqlValue): boolean {
 }
 
 export const pendingEdits = new PendingEdits()
+
+/** True while the editor of a cell contains an invalid value. Nothing may be saved then. */
+export const isEditorInvalid = new Store(false)

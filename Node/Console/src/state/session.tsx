@@ -1,4 +1,5 @@
-import { createContext, useEffect, useMemo, useState, type ReactNode } from 'react'
+import { notifications } from '@mantine/notifications'
+import { createContext, useEffect, useMemo, useRef, useState, type ReactNode } from 'react'
 import type { Access, NewToken, Role } from '../api/types'
 import { removeStored } from '../components/useStored'
 import { useConnection, useConnectionState } from './cluster'
@@ -8,6 +9,13 @@ import { useRequired } from './required'
 
 /** The roles of tokens. Each includes the permissions of the previous ones. */
 export const roles: readonly Role[] = ['read', 'write', 'schema', 'admin']
+
+/** The pages that need more than the role `read`. */
+const pageRoles = new Map<string, Role>([
+  ['outbox', 'write'],
+  ['tokens', 'admin'],
+  ['history', 'admin'],
+])
 
 /** The token of this tab and its permissions. */
 export interface Session {
@@ -22,9 +30,10 @@ export interface Session {
   readonly hasToken: boolean
   signIn(token: string): void
   signOut(): void
-  /** A new token, shown until the user closes the notice. It cannot be retrieved again. */
-  readonly newToken: NewToken | null
-  showNewToken(token: NewToken | null): void
+  /** New tokens, each shown until the user closes its notice. They cannot be retrieved again. */
+  readonly newTokens: readonly NewToken[]
+  showNewToken(token: NewToken): void
+  hideNewToken(token: NewToken): void
 }
 
 // In sessionStorage, which belongs to this tab and is deleted with it.
@@ -37,7 +46,7 @@ export function storedToken(): string | null {
 
 const signOutListeners: (() => void)[] = []
 
-/** Registers a function that deletes the user's data from memory when the user signs out. */
+/** Registers a function that deletes the user's data from memory when the sign-in ends. */
 export function onSignOut(listener: () => void): void {
   signOutListeners.push(listener)
 }
@@ -46,6 +55,7 @@ export function onSignOut(listener: () => void): void {
 function forgetWork(): void {
   pendingEdits.discard([...pendingEdits.state.edits.values()])
   importFile(null)
+  notifications.clean()
   // The location can contain filters and SQL.
   window.location.replace('#/')
   sessionStorage.clear()
@@ -65,14 +75,34 @@ export function SessionProvider({ children }: { children: ReactNode }) {
   const node = useConnectionState('node')
   const [token, setToken] = useState(storedToken)
   const [access, setAccess] = useState<Access | null>(null)
-  const [newToken, showNewToken] = useState<NewToken | null>(null)
+  const [newTokens, setNewTokens] = useState<readonly NewToken[]>([])
+  /** False while the token is only an attempt. A typing error must not delete the link that the user has opened. */
+  const wasAccepted = useRef(token !== null)
+  const endSession = () => {
+    wasAccepted.current = false
+    setNewTokens([])
+    setAccess(null)
+    forgetWork()
+  }
+  useEffect(() => {
+    if (phase === 'signed_out') {
+      sessionStorage.removeItem(tokenKey)
+      if (wasAccepted.current) {
+        endSession()
+      }
+    }
+  }, [phase])
   useEffect(() => {
     if (phase !== 'live') {
       return
     }
 
     const abort = new AbortController()
-    connection.request<Access>('/access', { signal: abort.signal }).then(setAccess, () => {
+    const accept = (granted: Access) => {
+      wasAccepted.current = token !== null
+      setAccess(granted)
+    }
+    connection.request<Access>('/access', { signal: abort.signal }).then(accept, () => {
       // The connection handles a 401. If the node fails, the request is repeated after the switch to another one.
     })
     return () => abort.abort()
@@ -95,18 +125,18 @@ export function SessionProvider({ children }: { children: ReactNode }) {
       access,
       can,
       mayUse,
-      mayOpen: page => (page !== 'tokens' && page !== 'history') || can('admin'),
+      mayOpen: page => !pageRoles.has(page) || can(pageRoles.get(page)!),
       hasToken: token !== null,
       signIn: change,
       signOut: () => {
-        showNewToken(null)
-        forgetWork()
+        endSession()
         change(null)
       },
-      newToken,
-      showNewToken,
+      newTokens,
+      showNewToken: made => setNewTokens(all => [...all, made]),
+      hideNewToken: seen => setNewTokens(all => all.filter(other => other !== seen)),
     }
-  }, [connection, access, token, newToken])
+  }, [connection, access, token, newTokens])
   return <Context value={session}>{children}</Context>
 }
 

@@ -1,5 +1,4 @@
 import { longTimeoutMs } from '../api/connection'
-import { newId } from '../components/newId'
 import { useConnection, useMasterOrigin } from './cluster'
 import { reloadSchema } from './schema'
 
@@ -8,18 +7,10 @@ export function useSchemaChange(database: string): (statements: readonly string[
   const connection = useConnection()
   const master = useMasterOrigin()
   return async statements => {
-    await connection.request('/query', {
-      method: 'POST',
-      ...(master !== null && { base: master }),
-      body: {
-        command: 'exec',
-        database,
-        transaction: statements.map(query => ({ query })),
-        id: newId(),
-        timeout_ms: longTimeoutMs,
-      },
-      isLong: true,
-    })
+    await connection.write(
+      { command: 'exec', database, transaction: statements.map(query => ({ query })), timeout_ms: longTimeoutMs },
+      { ...(master !== null && { base: master }), isLong: true },
+    )
     reloadSchema()
   }
 }

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { expect, expectAccessible, open, test, type Page } from '../fixtures.ts'
+import { choose, expect, expectAccessible, open, test, type Page } from '../fixtures.ts'
 
 /** Drops a file on the page. */
 async function drop(page: Page, name: string, content: string | Buffer): Promise<void> {
@@ -14,11 +14,6 @@ async function drop(page: Page, name: string, content: string | Buffer): Promise
   await page.dispatchEvent('body', 'dragover', { dataTransfer: data })
   await expect(page.getByText('Drop a CSV, SQL or SQLite file to import it')).toBeVisible()
   await page.dispatchEvent('body', 'drop', { dataTransfer: data })
-}
-
-async function choose(page: Page, label: string, option: string): Promise<void> {
-  await page.getByRole('combobox', { name: label, exact: true }).click()
-  await page.getByRole('option', { name: option, exact: true }).click()
 }
 
 test('imports a dropped CSV file into a new table with suitable types, and then into the existing one', async ({ page, cluster }) => {
@@ -131,6 +126,7 @@ CREATE TRIGGER t AFTER INSERT ON child BEGIN UPDATE parent SET text = 'x'; UPDAT
   await page.getByRole('button', { name: 'Cancel' }).click()
 
   await drop(page, 'dumped.sql', `${dump}DELETE FROM sqlite_sequence;\nINSERT INTO sqlite_sequence VALUES('child',7);\nCOMMIT;`)
+  await page.getByRole('combobox', { name: 'Database' }).fill('Dumped')
   await page.getByRole('button', { name: 'Create database' }).click()
   await expect(page.getByText('Database "dumped" imported')).toBeVisible()
   await expect(page.getByRole('link', { name: 'parent' }).first()).toBeVisible()

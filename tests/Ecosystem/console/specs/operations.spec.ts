@@ -1,10 +1,4 @@
-import type { Page } from '@playwright/test'
-import { expect, open, test } from '../fixtures.ts'
-
-async function choose(page: Page, label: string, option: string | RegExp) {
-  await page.getByRole('combobox', { name: label }).click()
-  await page.getByRole('option', { name: option }).click()
-}
+import { choose, expect, open, test } from '../fixtures.ts'
 
 test('runs every operation, from CREATE_DB to DROP_DB @main', async ({ page, cluster }) => {
   await open(page, cluster.url(0), 'operations')
@@ -45,6 +39,7 @@ test('runs every operation, from CREATE_DB to DROP_DB @main', async ({ page, clu
   await expect(answer).toContainText('"Max"')
 
   await choose(page, 'Operation', 'DELETE')
+  await page.getByRole('textbox', { name: 'Condition' }).fill('{"id": 1}')
   await send()
   await expect(answer).toContainText('"rows_affected": 1')
 

@@ -42,6 +42,8 @@ test('without a majority, the SQL page offers the offline mode, and the Outbox p
   await expect(rows).toHaveCount(2)
   await page.getByRole('button', { name: 'Retry' }).click()
   await expect(page.getByRole('dialog')).toContainText('"last_insert_id":1')
+  await page.getByRole('dialog').getByRole('button', { name: 'Retry' }).click()
+  await expect(page.getByRole('dialog').getByRole('alert')).toContainText('The retry caused a conflict again')
   await page.getByRole('checkbox', { name: 'Accept other keys' }).check()
   await page.getByRole('dialog').getByRole('button', { name: 'Retry' }).click()
   await expect(page.getByText('The outbox of node 1 is empty')).toBeVisible()

@@ -30,7 +30,7 @@ test('creates the first token and a read-only one, which hides all write control
   await page.getByLabel('Name', { exact: true }).fill('reader')
   await page.getByRole('button', { name: 'Create token' }).click()
   await expect(page.getByText('Token "reader" created')).toBeVisible()
-  const reader = (await page.getByRole('region', { name: 'Token value' }).textContent()) ?? ''
+  const reader = (await page.getByRole('region', { name: 'Token value' }).last().textContent()) ?? ''
 
   const other = await context.newPage()
   await other.goto(`${guarded.url(0)}/#/operations`)
@@ -48,7 +48,7 @@ test('creates the first token and a read-only one, which hides all write control
   await other.getByRole('link', { name: 'Master' }).click()
   await expect(other.getByRole('region', { name: 'All databases' })).toBeVisible()
   await expect(other.getByRole('button', { name: /Create|Drop/ })).toHaveCount(0)
-  await expect(other.getByRole('link', { name: 'Tokens' })).toHaveCount(0)
+  await expect(other.getByRole('link', { name: /^(Tokens|Outbox)$/ })).toHaveCount(0)
   await other.getByRole('link', { name: 'Data' }).click()
   await other.getByRole('navigation', { name: 'Databases' }).getByRole('link', { name: 'guarded_rows' }).click()
   await expect(other.getByText('guarded_rows has no rows')).toBeVisible()

@@ -14,7 +14,9 @@ public sealed class SavedQueryTests(ApiCluster api)
     {
         const string Name = "Größte 100% / Ü? & +1";
         await DoneAsync(SaveAsync(Cluster[1], Name, "SELECT 1"));
-        var saved = await DoneAsync(SaveAsync(Cluster[2], Name, "SELECT 'ü';\nSELECT 2"));
+        await DoneAsync(SaveAsync(Cluster[0], Name, "SELECT 1"));
+        (await SaveAsync(Cluster[2], Name, "SELECT 3")).Code.Should().Be("conflict");
+        var saved = await DoneAsync(SaveAsync(Cluster[2], Name, "SELECT 'ü';\nSELECT 2", replace: true));
         saved.Json.GetProperty("name").GetString().Should().Be(Name);
         foreach (var node in Cluster.Nodes)
         {
@@ -83,7 +85,7 @@ public sealed class SavedQueryTests(ApiCluster api)
     public async Task Deletion_needs_one_name(string parameters) =>
         (await Cluster[0].DeleteAsync("/saved-queries" + parameters)).Code.Should().Be("bad_request");
 
-    private static Task<Answer> SaveAsync(ProcessNode node, string name, string query, string database = "main") =>
+    private static Task<Answer> SaveAsync(ProcessNode node, string name, string query, string database = "main", bool replace = false) =>
         PutAsync(
             node,
             JsonSerializer.Serialize(
@@ -93,11 +95,14 @@ public sealed class SavedQueryTests(ApiCluster api)
                     query,
                     database,
                 }
-            )
+            ),
+            replace
         );
 
-    private static Task<Answer> PutAsync(ProcessNode node, string body) =>
-        node.SendAsync(new(HttpMethod.Put, "/saved-queries") { Content = new StringContent(body) });
+    private static Task<Answer> PutAsync(ProcessNode node, string body, bool replace = false) =>
+        node.SendAsync(
+            new(HttpMethod.Put, replace ? "/saved-queries?replace=true" : "/saved-queries") { Content = new StringContent(body) }
+        );
 
     private static async Task<Answer> DoneAsync(Task<Answer> request)
     {

@@ -26,6 +26,8 @@ interface DataGridProps {
   /** The accessible name. */
   label: string
   result: Result
+  /** The grid scrolls to the top when this changes, by default for each new result. */
+  view?: unknown
   /** The number of the first row. */
   firstNumber?: number
   /** Columns with a primary key icon. */
@@ -57,6 +59,7 @@ interface DataGridProps {
 export function DataGrid({
   label,
   result,
+  view = result,
   firstNumber = 1,
   keyColumns,
   sort,
@@ -114,9 +117,11 @@ export function DataGrid({
   useEffect(() => {
     setSelection(null)
     onSelect?.(null)
-    scroller.current?.scrollTo({ top: 0 })
     // Only a new result resets the selection, not a new onSelect.
   }, [result])
+  useEffect(() => {
+    scroller.current?.scrollTo({ top: 0 })
+  }, [view])
 
   const isCovered = overlay != null
   const wasCovered = useRef(false)

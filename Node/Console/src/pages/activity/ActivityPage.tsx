@@ -74,7 +74,10 @@ export default function ActivityPage() {
           onClose={() => setDoomed(null)}
         >
           <Stack gap="xs">
-            <Text size="sm">It changes nothing, and its client gets an error.</Text>
+            <Text size="sm">
+              {doomed.kind === 'transaction' ? 'All its changes are discarded' : 'Any changes that it has made are discarded'}, and its
+              client gets an error.
+            </Text>
             <CodeBlock text={doomed.sql} label="Statement" maxHeight={200} />
           </Stack>
         </ConfirmDialog>

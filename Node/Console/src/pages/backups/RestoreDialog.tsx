@@ -1,10 +1,10 @@
 import { Autocomplete, Button, Checkbox, Group, Modal, SegmentedControl, Stack, Text, TextInput } from '@mantine/core'
 import { notifications } from '@mantine/notifications'
 import { useState, type FormEvent } from 'react'
-import { FileError, UnreachableError } from '../../api/errors'
+import { ApiError, FileError, UnreachableError } from '../../api/errors'
 import type { Backup, RestoreAnswer } from '../../api/types'
 import { ErrorAlert } from '../../components/ErrorAlert'
-import { formatTime } from '../../format'
+import { formatTime, withLocalTimes } from '../../format'
 import { useAction } from '../../state/action'
 import { useConnection, useMasterOrigin } from '../../state/cluster'
 import { useDatabases } from '../../state/request'
@@ -56,9 +56,11 @@ export function RestoreDialog({ backup, undone, onClose }: Props) {
       .catch((e: unknown) => {
         throw e instanceof UnreachableError
           ? new FileError('Restore interrupted', `The master does not respond. "${name}" is either restored or unchanged. Check it.`)
-          : e
+          : e instanceof ApiError
+            ? new ApiError(e.status, { ...e.problem, detail: withLocalTimes(e.problem.detail) })
+            : e
       })
-    warnings?.forEach(message => notifications.show({ color: 'yellow', message, autoClose: false }))
+    warnings?.forEach(message => notifications.show({ color: 'yellow', message: withLocalTimes(message), autoClose: false }))
     reloadSchema()
     const valid = tokens?.length ? `, with the tokens ${tokens.join(', ')}` : ''
     notifications.show({ color: 'green', message: `Database "${database}" restored${valid}` })

@@ -6,6 +6,7 @@ import { ProblemAlert } from '../../components/ProblemAlert'
 import { ScrollTable } from '../../components/ScrollTable'
 import { problemsOf } from '../../state/health'
 import { hrefOf } from '../../state/route'
+import { useSession } from '../../state/session'
 
 /** The pages with the details of a check. */
 const links: Record<string, { label: string; href: string }> = {
@@ -18,11 +19,12 @@ const links: Record<string, { label: string; href: string }> = {
 
 /** The problems of the cluster, each with a link to its details. */
 export function Problems({ cluster }: { cluster: ClusterStatus }) {
+  const { mayOpen } = useSession()
   return problemsOf(cluster).map((problem, position) => {
     const link = links[problem.name]
     return (
       <ProblemAlert key={`${position} ${problem.name}`} problem={problem}>
-        {link && (
+        {link && mayOpen(link.href.split('/')[1]!) && (
           <Button component="a" href={link.href} variant="default" size="xs" mt="xs">
             {link.label}
           </Button>

@@ -1,8 +1,9 @@
 import { Skeleton } from '@mantine/core'
+import { EmptyState } from '../../components/EmptyState'
 import { ErrorAlert } from '../../components/ErrorAlert'
 import { Page } from '../../components/Page'
 import { Panel } from '../../components/Panel'
-import { useCluster } from '../../state/cluster'
+import { useCluster, useConnectionState } from '../../state/cluster'
 import { useSamples } from '../../state/samples'
 import { Checks, Problems } from './Checks'
 import { ClusterCharts } from './ClusterCharts'
@@ -14,6 +15,16 @@ import { ReplicationPicture } from './ReplicationPicture'
 export function ClusterPage() {
   const cluster = useCluster()
   const { samples, error } = useSamples()
+  if (useConnectionState('phase') === 'lost') {
+    return (
+      <Page title="Cluster">
+        <Panel>
+          <EmptyState title="The state of the cluster is unknown">It appears here as soon as a node responds.</EmptyState>
+        </Panel>
+      </Page>
+    )
+  }
+
   return (
     <Page title="Cluster" description={cluster ? `Live status from node ${cluster.node}` : 'Connecting…'}>
       {cluster ? (

@@ -1,15 +1,16 @@
 import { Button, Group, Stack, Text } from '@mantine/core'
-import { useState, type KeyboardEvent } from 'react'
+import { useEffect, useState, type KeyboardEvent } from 'react'
 import type { Column, SqlValue } from '../../api/types'
 import { parse, typedOf, type Typed } from '../../components/typedValues'
 import type { Suggest } from '../../components/Suggestions'
 import { ValueInput } from '../../components/ValueInput'
+import { isEditorInvalid } from '../../state/edits'
 
 interface CellEditorProps {
   column: Column
   value: SqlValue
-  /** Called for each change, so that nothing is lost if the user clicks elsewhere. Undefined if the input is not a valid value. */
-  onChange: (value: SqlValue | undefined) => void
+  /** Called for each change, so that nothing is lost if the user clicks elsewhere. An invalid input restores the first value. */
+  onChange: (value: SqlValue) => void
   onClose: () => void
   /** Searches the rows that a foreign key may refer to. */
   suggest: Suggest | undefined
@@ -20,10 +21,14 @@ export function CellEditor({ column, value, onChange, onClose, suggest }: CellEd
   const [first] = useState(value)
   const [typed, setTyped] = useState(() => typedOf(value, column))
   const isValid = parse(typed).problem === undefined
+  useEffect(() => {
+    isEditorInvalid.set(!isValid)
+    return () => isEditorInvalid.set(false)
+  }, [isValid])
   const change = (next: Typed) => {
     setTyped(next)
     const parsed = parse(next)
-    onChange(parsed.problem === undefined ? (parsed.value ?? null) : undefined)
+    onChange(parsed.problem === undefined ? (parsed.value ?? null) : first)
   }
   const cancel = () => {
     onChange(first)

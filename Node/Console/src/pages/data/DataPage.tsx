@@ -162,7 +162,7 @@ function TableView({ round, tables, foreignKeys, ...place }: TableViewProps) {
         </Button>
       </div>
       <Tabs.Panel value="rows">
-        <RowsView {...place} tables={tables} foreignKeys={foreignKeys} />
+        <RowsView key={JSON.stringify(table.columns.map(c => c.name))} {...place} tables={tables} foreignKeys={foreignKeys} />
       </Tabs.Panel>
       <Tabs.Panel value="structure">
         {!isReadable && (

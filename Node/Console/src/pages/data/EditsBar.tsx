@@ -3,7 +3,8 @@ import { useEffect, useState } from 'react'
 import type { Database } from '../../api/types'
 import { rowsText } from '../../format'
 import { useConnection } from '../../state/cluster'
-import { pendingEdits, usePendingEdits } from '../../state/edits'
+import { isEditorInvalid, pendingEdits, usePendingEdits } from '../../state/edits'
+import { useStore } from '../../state/store'
 import { saveEdits } from './editing'
 import { ReviewDialog } from './ReviewDialog'
 
@@ -17,6 +18,7 @@ interface EditsBarProps {
 export function EditsBar({ databases, onError }: EditsBarProps) {
   const connection = useConnection()
   const edits = [...usePendingEdits().edits.values()]
+  const isInvalid = useStore(isEditorInvalid)
   const [isBusy, setBusy] = useState(false)
   const [isReviewing, setReviewing] = useState(false)
   const save = async () => {
@@ -34,7 +36,7 @@ export function EditsBar({ databases, onError }: EditsBarProps) {
     const onKeyDown = (event: KeyboardEvent) => {
       if ((event.ctrlKey || event.metaKey) && !event.shiftKey && !event.altKey && event.key.toLowerCase() === 's') {
         event.preventDefault()
-        if (edits.length > 0 && !isBusy) {
+        if (edits.length > 0 && !isBusy && !isInvalid) {
           void save()
         }
       }
@@ -58,7 +60,7 @@ export function EditsBar({ databases, onError }: EditsBarProps) {
       <Text size="sm" role="status">
         {parts.filter(part => part).join(', ')}
       </Text>
-      <Button loading={isBusy} onClick={() => void save()}>
+      <Button loading={isBusy} disabled={isInvalid} onClick={() => void save()}>
         Save
         <Text span inherit visibleFrom="sm">
           &nbsp;(Ctrl+S)

@@ -1,6 +1,6 @@
 import { Button, Group, Loader, Text } from '@mantine/core'
 import { notifications } from '@mantine/notifications'
-import { useEffect, useMemo, useRef, useState } from 'react'
+import { useEffect, useMemo, useState } from 'react'
 import type { SqlValue, Table } from '../../api/types'
 import { ConfirmDialog } from '../../components/ConfirmDialog'
 import { EmptyState } from '../../components/EmptyState'
@@ -10,8 +10,8 @@ import type { CellPosition, Rectangle } from '../../components/grid/selection'
 import { ValueDialog } from '../../components/ValueDialog'
 import { formatInteger } from '../../format'
 import { useConnection } from '../../state/cluster'
-import { idOf, pendingEdits, usePendingEdits } from '../../state/edits'
-import { useSchemaRound } from '../../state/schema'
+import { idOf, isEditorInvalid, pendingEdits, usePendingEdits } from '../../state/edits'
+import { reloadSchema, useSchemaRound } from '../../state/schema'
 import { useSession } from '../../state/session'
 import { CascadeList } from './CascadeList'
 import { CellEditor } from './CellEditor'
@@ -35,7 +35,7 @@ interface RowsViewProps extends Place {
   foreignKeys: readonly ForeignKey[]
 }
 
-/** Shows the rows of a table in pages, and edits them. */
+/** Shows the rows of a table in pages, and edits them. Its state refers to columns by position, so other columns need a new `key`. */
 export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
   const { database, table } = place
   const connection = useConnection()
@@ -81,21 +81,21 @@ export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
 
     return { drafts: found, deletedRows: deleted }
   }, [database, table, result, edits])
-  /** True while the open editor contains an invalid value. */
-  const isInvalid = useRef(false)
 
-  const close = () => {
-    isInvalid.current = false
-    setOpened(null)
-  }
+  const close = () => setOpened(null)
   const open = (cell: CellPosition) => {
-    if (!isInvalid.current) {
+    if (!isEditorInvalid.value) {
       setOpened(cell)
     }
   }
   const reload = () => {
     close()
     setReloads(count => count + 1)
+  }
+  // Another client may have changed the columns, too.
+  const refresh = () => {
+    close()
+    reloadSchema()
   }
   useEffect(close, [query])
   useEffect(() => {
@@ -114,13 +114,9 @@ export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
     const draft = drafts.get(row)?.get(column)
     return draft === undefined ? result!.rows[row]![column]! : draft
   }
-  const change = ({ row, column }: CellPosition, value: SqlValue | undefined) => {
-    const storedValue = result!.rows[row]![column]!
-    isInvalid.current = value === undefined
-    if (value !== undefined) {
-      const key = keyOf(place, result!, row)!
-      pendingEdits.change({ database, table: table.name, key }, table.columns[column]!.name, storedValue, value)
-    }
+  const change = ({ row, column }: CellPosition, value: SqlValue) => {
+    const key = keyOf(place, result!, row)!
+    pendingEdits.change({ database, table: table.name, key }, table.columns[column]!.name, result!.rows[row]![column]!, value)
   }
   const keys =
     result && selected
@@ -175,7 +171,7 @@ export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
         <ErrorAlert
           error={error}
           action={
-            <Button variant="default" onClick={reload}>
+            <Button variant="default" onClick={refresh}>
               Retry
             </Button>
           }
@@ -200,6 +196,7 @@ export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
                 `+ and - change the column width${isEditable ? ', Delete deletes rows' : ''}.`
               }
               result={result}
+              view={query}
               firstNumber={firstNumber}
               keyColumns={keyColumns}
               sort={sort && { column: sortIndex, isDescending: sort.isDescending }}
@@ -215,7 +212,7 @@ export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
                 isOpenedEditable
                   ? {
                       cell: opened,
-                      onClose: () => !isInvalid.current && close(),
+                      onClose: () => !isEditorInvalid.value && close(),
                       content: (
                         <CellEditor
                           column={table.columns[opened.column]!}
@@ -254,7 +251,7 @@ export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
               Count rows
             </Button>
           )}
-          <Button variant="default" size="compact-xs" onClick={reload}>
+          <Button variant="default" size="compact-xs" onClick={refresh}>
             Refresh
           </Button>
           {result && (

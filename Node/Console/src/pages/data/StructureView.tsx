@@ -9,9 +9,10 @@ import { PlusIcon } from '../../icons'
 import { hrefOf, navigateAfter } from '../../state/route'
 import { useSession } from '../../state/session'
 import { useSchemaChange } from '../../state/useSchemaChange'
+import { CascadeList } from './CascadeList'
 import { AddColumnsDialog } from './designer/AddColumnsDialog'
 import { AddIndexDialog } from './designer/AddIndexDialog'
-import type { Place } from './editing'
+import { allRowsOf, type Place } from './editing'
 import type { ForeignKey } from './foreignKeys'
 import type { SchemaObject } from './useSchemaObjects'
 
@@ -128,6 +129,7 @@ export function StructureView({ database, table, tables, objects, foreignKeys }:
           onClose={() => setDialog(null)}
         >
           The {kind} {table.name} {kind === 'table' && 'and its rows '}will be deleted on all nodes. This cannot be undone.
+          {referring.some(key => key.table !== table.name) && <CascadeList database={database} rows={allRowsOf(table.name)} />}
         </ConfirmDialog>
       )}
       {doomedIndex !== null && (

@@ -2,7 +2,6 @@ import { ApiError } from '../../api/errors'
 import { keepsLongIntegers } from '../../api/json'
 import type { Connection } from '../../api/connection'
 import type { SqlValue, Table } from '../../api/types'
-import { newId } from '../../components/newId'
 import { cellTextOf, isBlob, quoteName, type Result } from '../../components/sqlValues'
 import { pendingEdits, type RowEdit, type RowPlace } from '../../state/edits'
 
@@ -22,8 +21,8 @@ interface Sql {
 interface Step extends Sql {
   /** Its rows, for errors. */
   readonly subject: string
-  /** True if it fails because the row has changed. */
-  readonly isCheck: boolean
+  /** Makes the transaction fail if the row has changed. */
+  readonly expected_rows?: 1
 }
 
 /** Why the rows of a table are read-only, or null if they can be edited. */
@@ -66,6 +65,11 @@ export interface ChosenRows extends Sql {
   readonly table: string
 }
 
+/** Selects all rows of a table. */
+export function allRowsOf(table: string): ChosenRows[] {
+  return [{ table, query: '1', params: [] }]
+}
+
 /** Selects rows by their primary keys, with one condition for each table. */
 export function chosenByKeys(rows: readonly RowPlace[]): ChosenRows[] {
   return [...new Set(rows.map(row => row.table))].map(table => {
@@ -96,9 +100,9 @@ export async function saveEdits(connection: Connection): Promise<void> {
   for (const database of new Set(edits.map(edit => edit.database))) {
     const changed = edits.filter(edit => edit.database === database)
     const steps = stepsOf(changed)
-    const transaction = steps.map(({ query, params }) => ({ query, params }))
+    const transaction = steps.map(({ query, params, expected_rows }) => ({ query, params, expected_rows }))
     try {
-      await connection.request('/query', { method: 'POST', body: { command: 'exec', database, transaction, id: newId() } })
+      await connection.write({ command: 'exec', database, transaction })
       pendingEdits.finish(changed)
     } catch (error) {
       throw withRow(error, steps)
@@ -109,28 +113,18 @@ export async function saveEdits(connection: Connection): Promise<void> {
 /** Updates come before deletions, because they may move rows away from a parent whose deletion cascades. */
 function stepsOf(edits: readonly RowEdit[]): Step[] {
   const deleted = edits.filter(edit => edit.isDeleted)
-  const subjectOf = ({ table, key }: RowEdit) => `${table}, ${describeKey(key)}`
-  // An error rolls the transaction back. SQLite has no other way to raise one without a trigger.
-  const check = (edit: RowEdit, count: string, params: Sql['params']): Step => ({
-    query: `SELECT CASE ${count} WHEN 0 THEN json('the row has changed') END`,
-    params,
-    subject: subjectOf(edit),
-    isCheck: true,
-  })
+  const ifUnchanged = (edit: RowEdit, sql: Sql): Step => ({ ...sql, subject: `${edit.table}, ${describeKey(edit.key)}`, expected_rows: 1 })
   return [
     ...deleted.map(edit => {
       const { query, params } = whereUnchanged(edit)
-      return check(edit, `(SELECT count(*) FROM ${quoteName(edit.table)} WHERE ${query})`, params)
+      return ifUnchanged(edit, { query: `SELECT 1 FROM ${quoteName(edit.table)} WHERE ${query}`, params })
     }),
-    ...edits
-      .filter(edit => !edit.isDeleted)
-      .flatMap(edit => [{ ...updateOf(edit), subject: subjectOf(edit), isCheck: false }, check(edit, 'changes()', [])]),
+    ...edits.filter(edit => !edit.isDeleted).map(edit => ifUnchanged(edit, updateOf(edit))),
     // One statement for each table, because its rows may refer to each other.
     ...chosenByKeys(deleted).map(({ table, query, params }) => ({
       query: `DELETE FROM ${quoteName(table)} WHERE ${query}`,
       params,
       subject: `Deleting from ${table}`,
-      isCheck: false,
     })),
   ]
 }
@@ -157,8 +151,8 @@ function withRow(error: unknown, steps: readonly Step[]): unknown {
     return error
   }
 
-  const { subject: row, isCheck } = steps[error.problem.statement]!
-  return isCheck
+  const row = steps[error.problem.statement]!.subject
+  return error.code === 'unexpected_rows'
     ? new ApiError(409, {
         code: 'conflict',
         title: 'Edit conflict',
@@ -169,6 +163,5 @@ function withRow(error: unknown, steps: readonly Step[]): unknown {
 
 /** Inserts a row. Omitted columns get their default values. */
 export async function insert(connection: Connection, { database, table }: Place, data: Record<string, SqlValue>): Promise<void> {
-  const body = { command: 'insert', database, table: table.name, data, id: newId() }
-  await connection.request('/query', { method: 'POST', body })
+  await connection.write({ command: 'insert', database, table: table.name, data })
 }

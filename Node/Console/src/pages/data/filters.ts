@@ -2,7 +2,9 @@ import type { Column, SqlValue } from '../../api/types'
 import { parse, usualKind } from '../../components/typedValues'
 
 /** A condition of the command `search`. */
-export type Condition = Record<string, null | Record<string, SqlValue>>
+export type Condition = Record<string, null | Terms>
+
+type Terms = Record<string, SqlValue | SqlValue[]>
 
 export const operators = [
   { value: 'eq', label: '=' },
@@ -32,7 +34,7 @@ export function takesValue(operator: Operator): boolean {
 /** Combines all filters into one condition. Filters without a value are ignored. */
 export function conditionOf(filters: readonly Filter[], columns: readonly Column[]): { condition: Condition; problem: string | null } {
   // Not an object, because a column can have a name such as `constructor`.
-  const byColumn = new Map<string, Record<string, SqlValue>>()
+  const byColumn = new Map<string, Terms>()
   let problem: string | null = null
   for (const { column, operator, text } of filters) {
     const type = columns.find(c => c.name === column)?.type
@@ -42,6 +44,11 @@ export function conditionOf(filters: readonly Filter[], columns: readonly Column
 
     const [key, value] = termOf(operator, text, type)
     const terms = byColumn.get(column) ?? {}
+    if (key === 'ne' && key in terms) {
+      terms.not_in = [terms.not_in ?? [], value].flat()
+      continue
+    }
+
     if (key in terms) {
       problem = `The filters on ${column} conflict. Only the last one is applied.`
     }

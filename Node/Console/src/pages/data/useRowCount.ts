@@ -64,16 +64,18 @@ const symbols: Record<string, string> = { eq: '=', ne: 'IS NOT', lt: '<', lte: '
 /** A query that counts the rows of a `search`, with the same comparisons: `ne` also matches NULL. */
 function countOf(table: string, condition: Condition): { query: string; params: SqlValue[] } {
   const params: SqlValue[] = []
-  const terms = Object.entries(condition).flatMap(([column, comparisons]) =>
-    Object.entries(comparisons ?? { eq: null }).map(([operator, value]) => {
-      const name = `${quoteName(table)}.${quoteName(column)}`
-      if (value === null) {
-        return `${name} IS ${operator === 'ne' ? 'NOT ' : ''}NULL`
-      }
+  const termOf = (name: string, operator: string, value: SqlValue) => {
+    if (value === null) {
+      return `${name} IS ${operator === 'ne' ? 'NOT ' : ''}NULL`
+    }
 
-      params.push(value)
-      return operator === 'contains' ? containsSql(name, '?', String(value)) : `${name} ${symbols[operator]} ?`
-    }),
+    params.push(value)
+    return operator === 'contains' ? containsSql(name, '?', String(value)) : `${name} ${symbols[operator]} ?`
+  }
+  const terms = Object.entries(condition).flatMap(([column, comparisons]) =>
+    Object.entries(comparisons ?? { eq: null }).flatMap(([operator, values]) =>
+      [values].flat().map(value => termOf(`${quoteName(table)}.${quoteName(column)}`, operator === 'not_in' ? 'ne' : operator, value)),
+    ),
   )
   const where = terms.length > 0 ? ` WHERE ${terms.join(' AND ')}` : ''
   return { query: ownQuery(`SELECT count(*) FROM ${quoteName(table)}${where}`), params }

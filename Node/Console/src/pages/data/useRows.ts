@@ -51,7 +51,9 @@ export function useRows(database: string, table: Table, wanted: RowsWanted): Row
 }
 
 function bodyOf(database: string, table: Table, wanted: RowsWanted) {
-  return { ...searchFor(database, table, wanted), limit: pageRows + 1, offset: wanted.page * pageRows }
+  // Without their names, the columns of the result would differ from those of `table` after a schema change by another client.
+  const columns = table.columns.map(c => c.name)
+  return { ...searchFor(database, table, wanted), columns, limit: pageRows + 1, offset: wanted.page * pageRows }
 }
 
 /** The command that returns all matching rows, sorted. */

@@ -1,6 +1,6 @@
 import { useMemo } from 'react'
 import type { SqlValue } from '../../api/types'
-import { containsSql } from '../../components/sqlValues'
+import { containsSql, quoteName } from '../../components/sqlValues'
 import { hrefOf, useParams, withParams } from '../../state/route'
 import { useUrlDraft } from '../../state/useUrlDraft'
 
@@ -59,18 +59,20 @@ export function conditionsOf({ node, client, database, table, operation, text, f
   conditions: string[]
   params: SqlValue[]
 } {
-  const parts: [condition: string, value: SqlValue][] = [
+  const parts: [condition: string, value: SqlValue, ...others: SqlValue[]][] = [
     ['node = ?', node],
     ['client = ?', client.trim()],
     ['"database" = ? COLLATE NOCASE', database],
-    ['"table" = ? COLLATE NOCASE', table.trim()],
+    // A transaction on several tables, such as a save of the grid, has no table of its own.
+    ['("table" = ? COLLATE NOCASE OR "table" IS NULL AND instr(lower(query), lower(?)))', table.trim(), quoteName(table.trim())],
     ['operation = ? COLLATE NOCASE', operation.trim()],
     [containsSql('query', '?', text), text],
     ['time >= ?', utcOf(from)],
-    ['time <= ?', utcOf(to)],
+    // The end includes its whole minute or second.
+    ['time <= ?', utcOf(to && (to.length > 16 ? `${to}.999` : `${to}:59.999`))],
   ]
   const used = parts.filter(([, value]) => value !== null && value !== '')
-  return { conditions: used.map(([condition]) => condition), params: used.map(([, value]) => value) }
+  return { conditions: used.map(([condition]) => condition), params: used.flatMap(([, ...values]) => values) }
 }
 
 /** Converts a time to the format of the log, `2026-01-31 12:00:00.000`. Empty if there is none. */

@@ -8,7 +8,6 @@ import type { Database, DatabasesAnswer } from '../../api/types'
 import { ConfirmDialog } from '../../components/ConfirmDialog'
 import { ErrorAlert } from '../../components/ErrorAlert'
 import { ImportButton } from '../../components/ImportButton'
-import { newId } from '../../components/newId'
 import { Panel } from '../../components/Panel'
 import { right, ScrollTable } from '../../components/ScrollTable'
 import { formatBytes, formatInteger } from '../../format'
@@ -47,12 +46,7 @@ export function DatabasesTab() {
   const { isBusy, error: failure, run } = useAction()
   const [doomed, setDoomed] = useState<string | null>(null)
   const send = async (command: 'create_db' | 'drop_db', database: string, fields = {}) => {
-    await connection.request('/query', {
-      method: 'POST',
-      ...(master !== null && { base: master }),
-      isLong: 'timeout_ms' in fields,
-      body: { command, database, id: newId(), ...fields },
-    })
+    await connection.write({ command, database, ...fields }, { ...(master !== null && { base: master }), isLong: 'timeout_ms' in fields })
     reloadSchema()
     notifications.show({ message: `Database "${database}" ${command === 'create_db' ? 'created' : 'dropped'}` })
   }
@@ -199,7 +193,8 @@ export function DatabasesTab() {
           onClose={() => setDoomed(null)}
         >
           <Text size="sm">
-            Database {doomed} and its data will be deleted on all nodes. This cannot be undone.
+            Database {doomed} and its data will be deleted on all nodes, along with its saved queries. Tokens lose their access to it,
+            and those for only this database are revoked. This cannot be undone.
           </Text>
         </ConfirmDialog>
       )}

@@ -1,7 +1,7 @@
 import { Alert, Tabs } from '@mantine/core'
 import { Page } from '../../components/Page'
 import { AlertIcon } from '../../icons'
-import { useNodes } from '../../state/cluster'
+import { useClusterValue, useNodes } from '../../state/cluster'
 import { navigate, useRoute } from '../../state/route'
 import { DatabasesTab } from './DatabasesTab'
 import { NodesTab } from './NodesTab'
@@ -10,6 +10,7 @@ import { VerificationTab } from './VerificationTab'
 /** Databases, and administration of the cluster. */
 export default function MasterPage() {
   const master = useNodes().find(n => n.role === 'master')
+  const hasLeader = useClusterValue(cluster => cluster?.leader != null)
   const [, part] = useRoute()
   const tabs = [
     { path: 'databases', title: 'Databases', Tab: DatabasesTab },
@@ -21,8 +22,10 @@ export default function MasterPage() {
     <Page title="Master" description={master && `Node ${master.id} at ${master.origin} is the master, which can always change the schema.`}>
       {master && !master.reachable && (
         <Alert color="yellow" role="status" icon={<AlertIcon />} title={`The master (node ${master.id}) is not responding`}>
-          Reads and row writes still work. Restores and imports fail, and so do schema changes unless all nodes accept them. Restart the
-          master, or promote another node under Nodes.
+          {hasLeader
+            ? 'Reads and row writes still work. Restores and imports fail, and so do schema changes unless all nodes accept them. ' +
+              'Restart the master, or promote another node under Nodes.'
+            : 'There is no leader either. Writes fail until a majority of the nodes has elected one, so start the nodes that are down.'}
         </Alert>
       )}
       <Tabs value={shown.path} onChange={value => value !== null && navigate('master', value)} keepMounted={false}>

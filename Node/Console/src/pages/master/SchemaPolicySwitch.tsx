@@ -2,14 +2,14 @@ import { Switch } from '@mantine/core'
 import { notifications } from '@mantine/notifications'
 import type { SharedSettings } from '../../api/types'
 import { useConnection } from '../../state/cluster'
-import { useGet } from '../../state/request'
+import { usePoll } from '../../state/request'
 import { useSession } from '../../state/session'
 
 /** Allows all nodes, or only the master, to change the schema. */
 export function SchemaPolicySwitch() {
   const connection = useConnection()
   const session = useSession()
-  const { data, reload } = useGet<SharedSettings>('/cluster/settings')
+  const { data, reload } = usePoll<SharedSettings>('/cluster/settings', 2000)
   const change = async (isForAll: boolean) => {
     try {
       const body: SharedSettings = { schema_changes: isForAll ? 'forward' : 'master' }

@@ -8,11 +8,17 @@ import { EmptyState } from '../../components/EmptyState'
 import { ErrorAlert } from '../../components/ErrorAlert'
 import { Page } from '../../components/Page'
 import { Panel } from '../../components/Panel'
+import { quoteName } from '../../components/sqlValues'
 import { InfoIcon } from '../../icons'
 import { useAction } from '../../state/action'
 import { useConnection, useConnectionState, useNodes } from '../../state/cluster'
 import { useDatabases } from '../../state/request'
 import { useSession } from '../../state/session'
+import { CascadeList } from '../data/CascadeList'
+import { allRowsOf } from '../data/editing'
+import { DangerDialog } from '../sql/DangerDialog'
+import { dangerOf, type Danger } from '../sql/dangers'
+import type { Target } from '../sql/run'
 import { OperationField } from './OperationField'
 import { curlOf, operations, requestOf, type Values } from './operations'
 
@@ -25,9 +31,11 @@ export default function OperationsPage() {
   const [chosenNode, setChosenNode] = useState<number | null>(null)
   const [chosen, setChosen] = useState('SEARCH')
   const [values, setValues] = useState<Values>({})
-  const { data, reload } = useDatabases(values.database?.trim() || 'main')
+  const database = values.database?.trim().toLowerCase() || 'main'
+  const { data, reload } = useDatabases(database)
   const [isAsking, setAsking] = useState(false)
-  const { isBusy, error, run } = useAction()
+  const [dangerous, setDangerous] = useState<{ dangers: Danger[]; target: Target } | null>(null)
+  const { isBusy, error, run, forgetError } = useAction()
   const [answer, setAnswer] = useState<unknown>(null)
 
   const allowed = operations.filter(o => session.can(o.role))
@@ -47,10 +55,22 @@ export default function OperationsPage() {
   const master = nodes.find(n => n.role === 'master')
   const isAtWrongNode = operation.isMasters && master !== undefined && master.id !== node.id
   const target = String((operation.fields.some(f => f.key === 'table') ? request.table : request.database) ?? '')
+  const table = data?.databases.find(d => d.name === database)?.tables.find(t => t.name.toLowerCase() === target.toLowerCase())
+  // The last outcome does not belong to the changed request.
+  const change = (next: Values, command = operation.command, nodeId = chosenNode) => {
+    setValues(next)
+    setChosen(command)
+    setChosenNode(nodeId)
+    setAnswer(null)
+    forgetError()
+  }
   const send = async () => {
     setAnswer(null)
     await run(async () => {
-      setAnswer(await connection.request('/query', { method: 'POST', body: request, base: node.origin }))
+      const base = node.origin
+      const isRead = operation.role === 'read'
+      const sent = isRead ? connection.request('/query', { method: 'POST', body: request, base }) : connection.write(request, { base })
+      setAnswer(await sent)
       if (operation.isMasters) {
         reload()
       }
@@ -60,6 +80,10 @@ export default function OperationsPage() {
     event.preventDefault()
     if (operation.isDrop) {
       setAsking(true)
+    } else if (request.all === true && request.condition === undefined) {
+      const sql = `${operation.command === 'DELETE' ? 'DELETE FROM' : 'UPDATE'} ${quoteName(target)}`
+      const dangers = [dangerOf(sql, database, data?.databases ?? [])!]
+      setDangerous({ dangers, target: { database, base: node.origin, consistency: 'leased' } })
     } else {
       void send()
     }
@@ -83,7 +107,7 @@ export default function OperationsPage() {
                       value: String(n.id),
                       label: `Node ${n.id}${n.role === 'master' ? ' (master)' : ''}${n.reachable ? '' : ' (down)'}`,
                     }))}
-                    onChange={value => setChosenNode(Number(value))}
+                    onChange={value => change(values, operation.command, Number(value))}
                   />
                 </Tooltip>
                 <Tooltip label="Command to run" position="top-start" openDelay={250}>
@@ -91,7 +115,7 @@ export default function OperationsPage() {
                     label="Operation"
                     value={operation.command}
                     data={allowed.map(o => o.command)}
-                    onChange={value => setChosen(value ?? operation.command)}
+                    onChange={value => change({ database: values.database ?? '', table: values.table ?? '' }, value ?? operation.command)}
                     classNames={{ input: 'mono' }}
                     maxDropdownHeight={320}
                   />
@@ -104,7 +128,13 @@ export default function OperationsPage() {
                 <Alert color="yellow" icon={<InfoIcon />}>
                   <Text size="sm">
                     Only the master accepts this command, and node {node.id} is not the master.{' '}
-                    <Anchor component="button" type="button" size="sm" underline="always" onClick={() => setChosenNode(master.id)}>
+                    <Anchor
+                      component="button"
+                      type="button"
+                      size="sm"
+                      underline="always"
+                      onClick={() => change(values, operation.command, master.id)}
+                    >
                       Switch to node {master.id}
                     </Anchor>
                   </Text>
@@ -118,7 +148,7 @@ export default function OperationsPage() {
                     values={values}
                     problem={problems[field.key]}
                     databases={data?.databases ?? []}
-                    onChange={value => setValues(before => ({ ...before, [field.key]: value }))}
+                    onChange={value => change({ ...values, [field.key]: value })}
                   />
                 ))}
               </div>
@@ -126,6 +156,8 @@ export default function OperationsPage() {
                 <Button
                   type="submit"
                   loading={isBusy}
+                  // The response can arrive before the second click of a double click.
+                  onClick={event => event.detail > 1 && event.preventDefault()}
                   disabled={Object.keys(problems).length > 0}
                   {...(operation.isDrop && { color: 'red' })}
                 >
@@ -136,7 +168,7 @@ export default function OperationsPage() {
           </form>
         </Panel>
         <Panel title="Request" flush actions={<CopyButton text={curlOf(node.origin, request, session.hasToken)} label="Copy as curl" />}>
-          <CodeBlock text={`POST ${node.origin}/query\n\n${JSON.stringify(request, null, 2)}`} label="HTTP request" />
+          <CodeBlock text={`POST ${node.origin}/query\n\n${toJson(request, 2)}`} label="HTTP request" />
         </Panel>
       </div>
       <div aria-live="polite">
@@ -168,8 +200,10 @@ export default function OperationsPage() {
           onClose={() => setAsking(false)}
         >
           <Text size="sm">{operation.summary} This cannot be undone.</Text>
+          {operation.command === 'DROP_TABLE' && table && <CascadeList database={database} rows={allRowsOf(table.name)} />}
         </ConfirmDialog>
       )}
+      {dangerous && <DangerDialog {...dangerous} onConfirm={() => void send()} onClose={() => setDangerous(null)} />}
     </Page>
   )
 }

@@ -1,3 +1,4 @@
+import { RawJson, toJson } from '../../api/json'
 import type { Role } from '../../api/types'
 
 /** The type of an input. */
@@ -168,7 +169,7 @@ export const operations: readonly Operation[] = [
   },
   {
     command: 'DROP_DB',
-    summary: 'Drops a database and all its tables on every node.',
+    summary: 'Drops a database and all its tables on every node, and revokes the tokens that are only for it.',
     role: 'admin',
     isMasters: true,
     isDrop: true,
@@ -199,7 +200,7 @@ export function requestOf(operation: Operation, values: Values): { request: Reco
       }
     } else if (kind === 'json') {
       try {
-        request[key] = JSON.parse(text) as unknown
+        request[key] = new RawJson(text)
       } catch (error) {
         problems[key] = `Invalid JSON: ${(error as SyntaxError).message}`
       }
@@ -213,6 +214,6 @@ export function requestOf(operation: Operation, values: Values): { request: Reco
 
 /** The request as a curl command. */
 export function curlOf(origin: string, request: unknown, hasToken: boolean): string {
-  const body = JSON.stringify(request).replaceAll("'", String.raw`'\''`)
+  const body = toJson(request).replaceAll("'", String.raw`'\''`)
   return `curl ${origin}/query${hasToken ? ' -H "Authorization: Bearer $DISTDB_TOKEN"' : ''} -d '${body}'`
 }

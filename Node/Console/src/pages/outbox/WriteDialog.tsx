@@ -1,7 +1,9 @@
 import { Checkbox, Modal, Stack, Text } from '@mantine/core'
 import { useState } from 'react'
+import type { Connection } from '../../api/connection'
+import { ApiError } from '../../api/errors'
 import { toJson } from '../../api/json'
-import type { OutboxWrite } from '../../api/types'
+import type { OutboxAnswer, OutboxWrite } from '../../api/types'
 import { CodeBlock } from '../../components/CodeBlock'
 import { ConfirmDialog } from '../../components/ConfirmDialog'
 import { useConnection } from '../../state/cluster'
@@ -45,6 +47,7 @@ export function WriteDialog({ write, action, base, onDone, onClose }: WriteDialo
   const connection = useConnection()
   const [accepts, setAccepts] = useState(false)
   const [isForAll, setForAll] = useState(false)
+  const [takesOver, setTakesOver] = useState(false)
   if (action === 'Details') {
     return (
       <Modal opened onClose={onClose} title="Offline write" closeButtonProps={{ 'aria-label': 'Close' }}>
@@ -58,8 +61,15 @@ export function WriteDialog({ write, action, base, onDone, onClose }: WriteDialo
   const confirm = async () => {
     const params = new URLSearchParams({ database: write.database, ...(accepts && override && { [override.parameter]: 'true' }) })
     params.set(isForAll ? 'all' : 'id', isForAll ? 'true' : write.id)
+    if (isRetry && isForAll && takesOver) {
+      params.set('take_over', 'true')
+    }
+
     await connection.request(`/outbox/${isRetry ? 'retry' : 'discard'}?${params}`, { method: 'POST', base })
     onDone()
+    if (isRetry) {
+      await checkRetry(connection, base, write)
+    }
   }
   return (
     <ConfirmDialog title={`${action} this write?`} action={action} isDangerous={!isRetry} onConfirm={confirm} onClose={onClose}>
@@ -75,6 +85,14 @@ export function WriteDialog({ write, action, base, onDone, onClose }: WriteDialo
           checked={isForAll}
           onChange={event => setForAll(event.currentTarget.checked)}
         />
+        {isRetry && isForAll && (
+          <Checkbox
+            label="Take over writes (take_over)"
+            description="Commits them with your token, even if their own token was revoked or their database was replaced."
+            checked={takesOver}
+            onChange={event => setTakesOver(event.currentTarget.checked)}
+          />
+        )}
         {override && (
           <Checkbox
             label={override.label}
@@ -86,6 +104,25 @@ export function WriteDialog({ write, action, base, onDone, onClose }: WriteDialo
       </Stack>
     </ConfirmDialog>
   )
+}
+
+const checksMax = 25
+const checkMs = 200
+
+/** The node submits a retried write after it has responded. Waits a few seconds for the outcome, and throws if that is a conflict. */
+async function checkRetry(connection: Connection, base: string, { database, id }: OutboxWrite): Promise<void> {
+  for (let count = 0; count < checksMax; count++) {
+    const [write] = (await connection.request<OutboxAnswer>(`/outbox?${new URLSearchParams({ database, id })}`, { base })).writes
+    if (write?.conflict) {
+      throw new ApiError(409, { code: 'conflict', title: 'The retry caused a conflict again', detail: write.conflict.detail })
+    }
+
+    if (write?.state !== 'waiting') {
+      return
+    }
+
+    await new Promise(done => setTimeout(done, checkMs))
+  }
 }
 
 function Details({ write }: { write: OutboxWrite }) {

@@ -7,11 +7,14 @@ import { useSession } from '../../state/session'
 /** Shown if the cluster requires a token. */
 export function SignInPage() {
   const session = useSession()
-  const [token, setToken] = useState('')
+  const [typed, setTyped] = useState('')
+  // Chat programs and editors add quotes and invisible characters. Browsers refuse to send most of those in a header.
+  const token = typed.replace(/^[\s\p{Quotation_Mark}\p{Cf}`]+|[\s\p{Quotation_Mark}\p{Cf}`]+$/gu, '')
+  const isValid = /^[!-~]+$/.test(token)
   const submit = (event: FormEvent) => {
     event.preventDefault()
-    if (token.trim() !== '') {
-      session.signIn(token.trim())
+    if (isValid) {
+      session.signIn(token)
     }
   }
   return (
@@ -27,12 +30,13 @@ export function SignInPage() {
             <PasswordInput
               label="Token"
               description="Starts with distdb_. Stored for this tab only."
-              value={token}
-              onChange={event => setToken(event.currentTarget.value)}
+              error={token !== '' && !isValid && 'This contains a character that no token has. Copy the token again.'}
+              value={typed}
+              onChange={event => setTyped(event.currentTarget.value)}
               autoFocus
               autoComplete="off"
             />
-            <Button type="submit" disabled={token.trim() === ''}>
+            <Button type="submit" disabled={!isValid}>
               Sign in
             </Button>
             <Text size="xs" c="dimmed">

@@ -7,6 +7,7 @@ import { ConfirmDialog } from '../../components/ConfirmDialog'
 import { rowsText } from '../../format'
 import { useConnection } from '../../state/cluster'
 import { CascadeList } from '../data/CascadeList'
+import { allRowsOf } from '../data/editing'
 import type { Danger } from './dangers'
 import type { Target } from './run'
 
@@ -66,7 +67,7 @@ export function DangerDialog({ dangers, target, onConfirm, onClose }: DangerDial
             <Text size="sm" fw={600} role="status">
               {effects?.[i] ?? 'Counting the affected rows…'}
             </Text>
-            {emptied !== undefined && <CascadeList database={target.database} rows={[{ table: emptied, query: '1', params: [] }]} />}
+            {emptied !== undefined && <CascadeList database={target.database} rows={allRowsOf(emptied)} />}
           </div>
         ))}
         <Text size="sm" c="dimmed">

@@ -1,9 +1,8 @@
 import { ValueInput } from '../../components/ValueInput'
-import { guessed, keyOf, typedFor, type TypedParameters } from './parameters'
+import { guessed, typedFor, type ParameterField, type TypedParameters } from './parameters'
 
 interface ParameterFieldsProps {
-  /** The parameters as written in the SQL. */
-  parameters: readonly string[]
+  parameters: readonly ParameterField[]
   typed: TypedParameters
   onChange: (typed: TypedParameters) => void
 }
@@ -12,15 +11,15 @@ interface ParameterFieldsProps {
 export function ParameterFields({ parameters, typed, onChange }: ParameterFieldsProps) {
   return (
     <div className="sql-parameters" role="group" aria-label="Parameters">
-      {parameters.map(parameter => {
-        const value = typedFor(typed, parameter)
+      {parameters.map(({ key, label }) => {
+        const value = typedFor(typed, key)
         return (
           <ValueInput
-            key={keyOf(parameter)}
-            column={{ name: parameter, type: '', default: null, not_null: false, primary_key: false, generated: false }}
-            label={<span className="mono">{parameter}</span>}
+            key={key}
+            column={{ name: label, type: '', default: null, not_null: false, primary_key: false, generated: false }}
+            label={<span className="mono">{label}</span>}
             typed={value}
-            onChange={next => onChange({ ...typed, [keyOf(parameter)]: guessed(value, next) })}
+            onChange={next => onChange({ ...typed, [key]: guessed(value, next) })}
           />
         )
       })}

@@ -3,6 +3,7 @@ import { useEffect, useState } from 'react'
 import { ownQuery } from '../../api/queryRows'
 import type { RowsAnswer } from '../../api/types'
 import { ErrorAlert } from '../../components/ErrorAlert'
+import { isSchemaChange } from '../../components/statements'
 import { useConnection } from '../../state/cluster'
 import { planOf, type PlanStep } from './plan'
 import type { StatementRun, Target } from './run'
@@ -14,6 +15,13 @@ export function QueryPlan({ statement: { statement, params }, target }: { statem
   const [error, setError] = useState<unknown>(null)
   const query = ownQuery(`EXPLAIN QUERY PLAN ${statement.text}`)
   useEffect(() => {
+    // The change has been made, so SQLite would refuse to compile it again.
+    if (isSchemaChange(statement.text)) {
+      setSteps([])
+      setError(null)
+      return undefined
+    }
+
     const abort = new AbortController()
     connection
       .request<RowsAnswer>('/query', {

@@ -18,14 +18,19 @@ export function ResultChart({ result }: { result: Result }) {
   // Keep the user's columns if the new result has the same ones.
   const columns = chosen?.names === names ? chosen.columns : usual
   const numeric = useMemo(() => numericColumns(result), [result])
-  const data = useMemo(() => columns && chartDataOf(result, columns, rowsMax[chosenKind ?? 'line']), [result, columns, chosenKind])
+  const line = useMemo(() => columns && chartDataOf(result, columns, rowsMax.line), [result, columns])
+  const kind = chosenKind ?? (line?.positions && result.rows.length > 2 ? 'line' : 'bar')
+  const data = useMemo(
+    () => (columns && kind !== 'line' ? chartDataOf(result, columns, rowsMax[kind]) : line),
+    [result, columns, kind, line],
+  )
   if (!columns || !data) {
     return <EmptyState title="No chart">The result needs a column that contains only numbers.</EmptyState>
   }
 
-  const kind = chosenKind ?? (data.positions && result.rows.length > 2 ? 'line' : 'bar')
   const change = (part: Partial<ChartColumns>) => setChosen({ names, columns: { ...columns, ...part } })
   const options = result.columns.map((c, i) => ({ value: String(i), label: c.name }))
+  const values = { 'aria-label': 'Values', miw: 160, data: options.filter(o => numeric.includes(Number(o.value))) }
   return (
     <div className="sql-chart">
       <Group gap="xs">
@@ -46,14 +51,16 @@ export function ResultChart({ result }: { result: Result }) {
           data={options}
           onChange={value => change({ x: Number(value) })}
         />
-        <MultiSelect
-          aria-label="Values"
-          miw={160}
-          value={columns.y.map(String)}
-          data={options.filter(o => numeric.includes(Number(o.value)))}
-          maxValues={kind === 'pie' ? 1 : 8}
-          onChange={values => values.length > 0 && change({ y: values.map(Number) })}
-        />
+        {kind === 'pie' ? (
+          <Select {...values} value={String(columns.y[0])} onChange={value => change({ y: [Number(value)] })} />
+        ) : (
+          <MultiSelect
+            {...values}
+            value={columns.y.map(String)}
+            maxValues={8}
+            onChange={all => all.length > 0 && change({ y: all.map(Number) })}
+          />
+        )}
         {result.rows.length > rowsMax[kind] && (
           <Text size="sm" c="dimmed">
             The first {formatInteger(rowsMax[kind])} rows

@@ -1,3 +1,4 @@
+import { useEffect, useRef } from 'react'
 import { rowsText } from '../../format'
 import type { Outcome, Run } from './run'
 
@@ -5,8 +6,12 @@ const healths: Partial<Record<Outcome['kind'], string>> = { done: 'good', failed
 
 /** The statements of a run with their outcomes. Selects the result to show. */
 export function RunList({ run, chosen, onChoose }: { run: Run; chosen: number; onChoose: (index: number) => void }) {
+  const list = useRef<HTMLUListElement>(null)
+  useEffect(() => {
+    list.current?.children[chosen]?.scrollIntoView({ block: 'nearest' })
+  }, [chosen])
   return (
-    <ul className="sql-run-list" aria-label="Statements">
+    <ul ref={list} className="sql-run-list" aria-label="Statements">
       {run.statements.map(({ statement, outcome, answered }, i) => (
         <li key={i}>
           <button type="button" className="sql-run-item" aria-pressed={i === chosen} onClick={() => onChoose(i)}>

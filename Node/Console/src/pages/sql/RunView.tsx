@@ -1,7 +1,7 @@
 import { Button, Center, Group, Loader, SegmentedControl, Text } from '@mantine/core'
 import { notifications } from '@mantine/notifications'
 import { useState } from 'react'
-import { ApiError, BlockedError, UnreachableError } from '../../api/errors'
+import { ApiError, BlockedError, mayBeDone, UnreachableError } from '../../api/errors'
 import { EmptyState } from '../../components/EmptyState'
 import { ErrorAlert } from '../../components/ErrorAlert'
 import { DataGrid } from '../../components/grid/DataGrid'
@@ -36,13 +36,15 @@ interface RunViewProps {
 
 /** The results of a run. */
 export function RunView({ run, onStop, ...actions }: RunViewProps) {
-  const [chosen, setChosen] = useState<number | null>(null)
-  const shown = chosen !== null && chosen < run.statements.length ? chosen : mostTelling(run)
+  // A choice ends with its run, and when a statement fails, so that it never hides a failure.
+  const stage = `${run.statements.map(s => s.id).join()} ${run.statements.some(s => s.outcome.kind === 'failed')}`
+  const [chosen, setChosen] = useState<{ stage: string; index: number } | null>(null)
+  const shown = chosen?.stage === stage ? chosen.index : mostTelling(run)
   const statement = run.statements[shown]!
   const { outcome } = statement
   return (
     <>
-      {run.statements.length > 1 && <RunList run={run} chosen={shown} onChoose={setChosen} />}
+      {run.statements.length > 1 && <RunList run={run} chosen={shown} onChoose={index => setChosen({ stage, index })} />}
       {outcome.kind === 'done' ? (
         <Done run={run} statement={statement} outcome={outcome} />
       ) : outcome.kind === 'failed' ? (
@@ -188,8 +190,6 @@ function Failure({ run, statement, error, onResume, onPromote, onGoOffline, onSh
   const code = error instanceof ApiError ? error.code : null
   const isStopped = error instanceof DOMException && error.name === 'AbortError'
   const isUnanswered = error instanceof UnreachableError || error instanceof BlockedError
-  // It is safe to send the statement again: the node executes each id only once.
-  const mayBeDone = isStopped || code === 'outcome_unknown' || isUnanswered
   const doneCount = run.statements.filter(s => s.outcome.kind === 'done').length
   return (
     <ErrorAlert
@@ -221,7 +221,7 @@ function Failure({ run, statement, error, onResume, onPromote, onGoOffline, onSh
             {code === 'no_quorum' && run.target.consistency !== 'tentative' && !isSchemaChange(statement.statement.text) && (
               <Button onClick={onGoOffline}>Run in offline mode</Button>
             )}
-            {mayBeDone && (
+            {mayBeDone(error) && (
               <Button variant="default" onClick={() => onResume(isUnanswered ? null : run.target.base)}>
                 {isUnanswered ? 'Retry on any node' : 'Retry'} (will not run twice)
               </Button>

@@ -1,5 +1,6 @@
 import { TextInput } from '@mantine/core'
 import { useState } from 'react'
+import { ApiError } from '../../api/errors'
 import { ConfirmDialog } from '../../components/ConfirmDialog'
 import type { SavedQueries } from './useSavedQueries'
 
@@ -23,7 +24,11 @@ export function SaveDialog({ name: initial, text, database, saved, onSaved, onCl
       action={isReplacing ? 'Replace' : 'Save'}
       isComplete={name !== ''}
       onConfirm={async () => {
-        await saved.save({ name, query: text, database })
+        await saved.save({ name, query: text, database }, isReplacing).catch((error: unknown) => {
+          const detail = `Someone has just saved a query as "${name}". Choose another name, or replace that query.`
+          const isTaken = error instanceof ApiError && error.message.includes('replace=true')
+          throw isTaken ? new ApiError(error.status, { ...error.problem, detail }) : error
+        })
         onSaved(name)
       }}
       onClose={onClose}

@@ -19,7 +19,7 @@ import { errorPlace, type Span } from './errorPlace'
 import { LibraryDrawer } from './LibraryDrawer'
 import { allStatements, markError, statementsToRun } from './marks'
 import { ParameterFields } from './ParameterFields'
-import { keyOf, parametersOf, valuesFor, type TypedParameters } from './parameters'
+import { fieldsOf, valuesFor, type TypedParameters } from './parameters'
 import { isRunning, newRun, resumed, type Run, type StatementRun } from './run'
 import { forgetRun, startRun, stopRun, useRun } from './runs'
 import { RunView } from './RunView'
@@ -60,7 +60,7 @@ export default function SqlPage() {
   const [dialog, setDialog] = useState<'library' | 'save' | null>(null)
   const typed = useStore(typedParameters)
   const typedHere = typed.get(current.id) ?? noParameters
-  const parameters = useMemo(() => parametersIn(current.text), [current.text])
+  const parameters = useMemo(() => fieldsOf(splitStatements(current.text)), [current.text])
   const [dangerous, setDangerous] = useState<{ tabId: string; run: Run; dangers: readonly Danger[] } | null>(null)
   const run = useRun(current.id)
   const failed = run?.statements.find(s => s.outcome.kind === 'failed')
@@ -98,11 +98,16 @@ export default function SqlPage() {
     }
 
     const statements = parts.flatMap(part => part.statements)
+    const all = view.current ? allStatements(view.current.state) : []
     if (statements.length === 0) {
+      if (script.length === 0 && all.length > 0) {
+        notifications.show({ message: 'Nothing was executed. Put the cursor in a statement, or select one.' })
+      }
+
       return
     }
 
-    const values = new Map(statements.map(s => [s, valuesFor(s.text, typedHere)]))
+    const values = new Map(statements.map(s => [s, valuesFor(s, all, typedHere)]))
     if ([...values.values()].includes(null)) {
       notifications.show({ color: 'red', message: 'Invalid parameter value. Nothing was executed.' })
       return
@@ -111,7 +116,7 @@ export default function SqlPage() {
     const base = current.node === null ? null : (nodes.find(n => n.id === current.node)?.origin ?? null)
     const { database, consistency } = current
     const sent = isTransaction && parts.length > 1 ? [{ statements, isTransaction }] : parts
-    const begun = newRun(sent, s => values.get(s) ?? undefined, { database, base, consistency })
+    const begun = newRun(sent, s => values.get(s) ?? undefined, { database, base, consistency }, run)
     const dangers = statements.map(s => dangerOf(s.text, database, databases)).filter(danger => danger !== null)
     if (dangers.length > 0) {
       if (view.current) {
@@ -279,12 +284,6 @@ export default function SqlPage() {
       )}
     </Page>
   )
-}
-
-/** The distinct parameters of all statements. Statements share the inputs of parameters with the same name or number. */
-function parametersIn(text: string): string[] {
-  const all = splitStatements(text).flatMap(s => parametersOf(s.text))
-  return all.filter((p, i) => all.findIndex(other => keyOf(other) === keyOf(p)) === i)
 }
 
 function severalHint(isTransaction: boolean): string {

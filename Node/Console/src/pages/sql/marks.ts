@@ -15,7 +15,7 @@ const statements = StateField.define<readonly StatementText[]>({
 
 /** A line to the left of the statement that Ctrl+Enter runs. */
 const current = EditorView.decorations.compute([statements, 'selection'], state => {
-  const statement = state.selection.main.empty ? statementAt(state.field(statements), state.selection.main.head) : undefined
+  const statement = state.selection.main.empty ? statementAtCursor(state) : undefined
   if (!statement) {
     return Decoration.none
   }
@@ -54,13 +54,17 @@ export function markError(view: EditorView, span: Span | null): void {
 
 /** The selected statements, or the one at the cursor. Positions refer to the whole text. */
 export function statementsToRun(state: EditorState): readonly StatementText[] {
-  const { empty, from, to, head } = state.selection.main
+  const { empty, from, to } = state.selection.main
   if (empty) {
-    const statement = statementAt(state.field(statements), head)
+    const statement = statementAtCursor(state)
     return statement ? [statement] : []
   }
 
   return splitStatements(state.sliceDoc(from, to)).map(s => ({ ...s, from: s.from + from, to: s.to + from, end: s.end + from }))
+}
+
+function statementAtCursor(state: EditorState): StatementText | undefined {
+  return statementAt(state.doc.toString(), state.field(statements), state.selection.main.head)
 }
 
 /** All statements of the text. */

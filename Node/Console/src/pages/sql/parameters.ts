@@ -1,6 +1,6 @@
 import type { SqlValue } from '../../api/types'
 import { parse, type Typed } from '../../components/typedValues'
-import { tokenize } from '../../components/statements'
+import { tokenize, type StatementText } from '../../components/statements'
 
 /** The input for each parameter, by its key. */
 export type TypedParameters = Readonly<Record<string, Typed>>
@@ -14,7 +14,7 @@ const positionMax = 32_766
 const unset: Typed = { kind: 'null', text: '' }
 
 /** The parameters of a statement, in SQLite's order. Those without a name are returned as `?` and their number. */
-export function parametersOf(sql: string): readonly string[] {
+function parametersOf(sql: string): readonly string[] {
   const found: string[] = []
   for (const { kind, text } of tokenize(sql)) {
     if (kind !== 'parameter') {
@@ -34,32 +34,57 @@ export function parametersOf(sql: string): readonly string[] {
   return found
 }
 
-/** The key of a parameter. `:a`, `@a` and `$a` have the same one. */
-export function keyOf(parameter: string): string {
-  return parameter.startsWith('?') ? parameter : parameter.slice(1)
+/** The input of a parameter. */
+export interface ParameterField {
+  readonly key: string
+  readonly label: string
 }
 
-/** The input for a parameter. The default is NULL. */
-export function typedFor(typed: TypedParameters, parameter: string): Typed {
-  return typed[keyOf(parameter)] ?? unset
+/** The inputs for a script. Statements share those of named parameters, but each has its own for `?`. */
+export function fieldsOf(script: readonly StatementText[]): ParameterField[] {
+  const all = script.map(s => parametersOf(s.text))
+  const isAmbiguous = all.filter(parameters => parameters.some(isPositional)).length > 1
+  const fields = all.flatMap((parameters, i) =>
+    parameters.map(p => ({ key: keyOf(p, i), label: isAmbiguous && isPositional(p) ? `${p} in statement ${i + 1}` : p })),
+  )
+  return fields.filter((field, i) => fields.findIndex(other => other.key === field.key) === i)
 }
 
-/** The parameter values of a statement. Undefined if it has no parameters, null if a value is invalid. */
-export function valuesFor(sql: string, typed: TypedParameters): Parameters | undefined | null {
-  const parameters = parametersOf(sql)
+function isPositional(parameter: string): boolean {
+  return parameter.startsWith('?')
+}
+
+/** The key of a parameter in the statement with this index. `:a`, `@a` and `$a` have the same one. */
+function keyOf(parameter: string, statement: number): string {
+  return isPositional(parameter) ? `${parameter} ${statement}` : parameter.slice(1)
+}
+
+/** The input with a key. The default is NULL. */
+export function typedFor(typed: TypedParameters, key: string): Typed {
+  return Object.hasOwn(typed, key) ? typed[key]! : unset
+}
+
+/** The parameter values of a statement, or of a selected part of it. Undefined if it has no parameters, null if a value is invalid. */
+export function valuesFor(
+  { text, from }: StatementText,
+  script: readonly StatementText[],
+  typed: TypedParameters,
+): Parameters | undefined | null {
+  const index = script.findIndex(s => from < s.end)
+  const parameters = parametersOf(text)
   const values: [string, SqlValue][] = []
   for (const parameter of parameters) {
-    const parsed = parse(typedFor(typed, parameter))
+    const parsed = parse(typedFor(typed, keyOf(parameter, index)))
     if (parsed.problem !== undefined) {
       return null
     }
 
-    values.push([keyOf(parameter), parsed.value ?? null])
+    values.push([keyOf(parameter, index), parsed.value ?? null])
   }
 
   return parameters.length === 0
     ? undefined
-    : parameters.some(p => p.startsWith('?'))
+    : parameters.some(isPositional)
       ? values.map(([, value]) => value)
       : Object.fromEntries(values)
 }

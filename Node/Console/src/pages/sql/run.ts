@@ -1,5 +1,6 @@
 import { longTimeoutMs, type Connection } from '../../api/connection'
-import { ApiError, UnreachableError } from '../../api/errors'
+import { ApiError, mayBeDone, UnreachableError } from '../../api/errors'
+import { toJson } from '../../api/json'
 import { newId } from '../../components/newId'
 import { columnsOf, type Result } from '../../components/sqlValues'
 import { readAnswer, type Answer } from '../../api/readAnswer'
@@ -68,16 +69,31 @@ export interface RunControl {
   isStopped: boolean
 }
 
-/** Creates a run. No statement is sent yet. */
+/**
+ * Creates a run. No statement is sent yet.
+ * @param last The previous run. If it ended without an outcome and the user repeats those statements, they keep their id.
+ */
 export function newRun(
   parts: readonly ScriptPart[],
   paramsOf: (statement: StatementText) => Parameters | undefined,
   target: Target,
+  last: Run | undefined,
 ): Run {
+  const isUnsettled = ({ outcome }: StatementRun) => outcome.kind === 'failed' && mayBeDone(outcome.error)
+  let unsettled = last?.target.database === target.database ? last.statements.filter(isUnsettled) : []
+  const takeId = (statements: readonly StatementText[]) => {
+    const [first] = unsettled
+    if (!first || toJson(unsettled.map(s => [s.statement.text, s.params])) !== toJson(statements.map(s => [s.text, paramsOf(s)]))) {
+      return newId()
+    }
+
+    unsettled = []
+    return first.id
+  }
   return {
     target,
     statements: parts.flatMap(({ statements, isTransaction }) => {
-      const id = newId()
+      const id = takeId(statements)
       return statements.map<StatementRun>(statement => ({
         statement,
         params: paramsOf(statement),

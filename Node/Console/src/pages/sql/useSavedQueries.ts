@@ -6,8 +6,8 @@ export interface SavedQueries {
   /** Sorted by database and name. */
   readonly queries: readonly SavedQuery[]
   readonly error: unknown
-  /** Saves a query. Replaces the one with the same name and database. */
-  save(query: SavedQuery): Promise<void>
+  /** Saves a query. The node refuses to replace another one with its name, unless `replace` is true. */
+  save(query: SavedQuery, replace: boolean): Promise<void>
   remove(query: SavedQuery): Promise<void>
   reload(): void
 }
@@ -19,9 +19,9 @@ export function useSavedQueries(): SavedQueries {
   return {
     queries: data?.queries ?? [],
     error,
-    save: async query => {
-      await connection.request('/saved-queries', { method: 'PUT', body: query })
-      reload()
+    save: async (query, replace) => {
+      // After a refusal, the list shows that the name is taken.
+      await connection.request(`/saved-queries?replace=${replace}`, { method: 'PUT', body: query }).finally(reload)
     },
     remove: async ({ name, database }) => {
       await connection.request(`/saved-queries?${new URLSearchParams({ name, database })}`, { method: 'DELETE' })

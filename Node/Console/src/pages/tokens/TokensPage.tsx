@@ -11,7 +11,7 @@ import { ScrollTable } from '../../components/ScrollTable'
 import { formatTime } from '../../format'
 import { useAction } from '../../state/action'
 import { useConnection } from '../../state/cluster'
-import { useGet } from '../../state/request'
+import { useDatabases, useGet } from '../../state/request'
 import { roles, useSession } from '../../state/session'
 
 const dayS = 24 * 60 * 60
@@ -150,6 +150,8 @@ function NewTokenForm({ onMade }: { onMade: (token: NewToken) => void }) {
   const [name, setName] = useState('')
   const [role, setRole] = useState<Role>('read')
   const [databases, setDatabases] = useState<string[]>([])
+  const existing = useDatabases().data?.databases.map(d => d.name)
+  const missing = databases.filter(database => role !== 'admin' && existing?.includes(database.toLowerCase()) === false)
   const [lifetime, setLifetime] = useState('')
   const { isBusy, error, run } = useAction()
   const create = async (event: FormEvent) => {
@@ -182,6 +184,7 @@ function NewTokenForm({ onMade }: { onMade: (token: NewToken) => void }) {
           <TagsInput
             label="Databases"
             placeholder={databases.length === 0 ? 'all' : ''}
+            data={existing ?? []}
             value={databases}
             onChange={setDatabases}
             disabled={role === 'admin'}
@@ -193,6 +196,11 @@ function NewTokenForm({ onMade }: { onMade: (token: NewToken) => void }) {
           </Button>
         </Group>
       </form>
+      {missing.length > 0 && (
+        <Text size="sm" mt="xs" role="alert">
+          There is no database {missing.join(' or ')}. Check the spelling, unless you will create it later.
+        </Text>
+      )}
       {error !== null && (
         <div style={{ marginTop: '0.75rem' }}>
           <ErrorAlert error={error} />

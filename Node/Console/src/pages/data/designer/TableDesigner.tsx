@@ -28,8 +28,8 @@ export function TableDesigner({ database: { name: database, tables } }: { databa
     void run(() =>
       navigateAfter(async () => {
         await change([sql])
-        notifications.show({ message: `Table "${draft.name}" created` })
-        return ['data', database, draft.name]
+        notifications.show({ message: `Table "${draft.name.trim()}" created` })
+        return ['data', database, draft.name.trim()]
       }),
     )
   }

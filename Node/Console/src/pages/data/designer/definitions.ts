@@ -1,3 +1,5 @@
+import { affinityOf, quoteName } from '../../../components/sqlValues'
+
 /** The form input for a column. */
 export interface ColumnDraft {
   /** A unique id, because names can be empty or duplicates while editing. */
@@ -43,10 +45,10 @@ export function createTableSql({ name, columns, isStrict }: TableDraft): string 
   const keys = columns.filter(c => c.isPrimaryKey)
   const lines = columns.map(c => columnSql(c, keys.length === 1))
   if (keys.length > 1) {
-    lines.push(`PRIMARY KEY (${keys.map(c => quote(c.name)).join(', ')})`)
+    lines.push(`PRIMARY KEY (${keys.map(c => quote(c.name.trim())).join(', ')})`)
   }
 
-  return `CREATE TABLE ${quote(name || 'table')} (\n${lines.map(l => `  ${l}`).join(',\n')}\n)${isStrict ? ' STRICT' : ''}`
+  return `CREATE TABLE ${quote(name.trim() || 'table')} (\n${lines.map(l => `  ${l}`).join(',\n')}\n)${isStrict ? ' STRICT' : ''}`
 }
 
 /** The ALTER TABLE statements that add columns. */
@@ -56,17 +58,17 @@ export function addColumnsSql(table: string, columns: readonly ColumnDraft[]): s
 
 /** The CREATE INDEX statement. */
 export function createIndexSql(name: string, table: string, columns: readonly string[], isUnique: boolean): string {
-  return `CREATE ${isUnique ? 'UNIQUE ' : ''}INDEX ${quote(name)} ON ${quote(table)} (${columns.map(quote).join(', ')})`
+  return `CREATE ${isUnique ? 'UNIQUE ' : ''}INDEX ${quote(name.trim())} ON ${quote(table)} (${columns.map(quote).join(', ')})`
 }
 
 function columnSql(c: ColumnDraft, isOnlyKey: boolean): string {
   return [
-    quote(c.name || 'column'),
+    quote(c.name.trim() || 'column'),
     c.type,
     c.isPrimaryKey && isOnlyKey ? 'PRIMARY KEY' : '',
     c.isNotNull ? 'NOT NULL' : '',
     c.isUnique ? 'UNIQUE' : '',
-    c.defaultText.trim() === '' ? '' : `DEFAULT ${defaultSql(c.defaultText.trim())}`,
+    c.defaultText.trim() === '' ? '' : `DEFAULT ${defaultSql(c.defaultText, c.type)}`,
     c.parent ? `REFERENCES ${quote(c.parent.table)} (${quote(c.parent.column)})` : '',
     c.parent && c.parent.onDelete !== 'NO ACTION' ? `ON DELETE ${c.parent.onDelete}` : '',
   ]
@@ -99,20 +101,23 @@ export function columnProblemOf(columns: readonly ColumnDraft[], taken: readonly
 
 /** Quotes a name only if necessary, for readability. */
 function quote(name: string): string {
-  return /^[a-z_][a-z0-9_]*$/.test(name) && !keywords.has(name) ? name : `"${name.replaceAll('"', '""')}"`
+  return /^[a-z_][a-z0-9_]*$/.test(name) && !keywords.has(name) ? name : quoteName(name)
 }
 
-/** Returns SQL literals and expressions unchanged, and anything else as a string literal. */
-function defaultSql(text: string): string {
-  const isLiteral = /^([+-]?\d+(\.\d+)?([eE][+-]?\d+)?|NULL|TRUE|FALSE|CURRENT_(TIMESTAMP|DATE|TIME)|[xX]?'([^']|'')*'|\(.*\))$/i.test(text)
-  return isLiteral ? text : `'${text.replaceAll("'", "''")}'`
+/** Returns SQL literals and expressions unchanged, and anything else as a string. So are `01234` and `true` in a text column. */
+function defaultSql(text: string, type: string): string {
+  const isSql = /^(NULL|CURRENT_(TIMESTAMP|DATE|TIME)|X?'([^']|'')*'|\(.*\))$/i.test(text.trim())
+  const isNumber = affinityOf(type) !== 'text' && /^([+-]?\d+(\.\d+)?(E[+-]?\d+)?|TRUE|FALSE)$/i.test(text.trim())
+  return isSql || isNumber ? text.trim() : `'${text.replaceAll("'", "''")}'`
 }
 
+/** The keywords that SQLite does not accept as names, or reads as something else. */
 const keywords = new Set(
   (
-    'add all alter and as autoincrement between by case check collate commit constraint create cross default deferrable delete desc ' +
-    'distinct drop else end escape except exists foreign from full group having if in index inner insert intersect into is isnull join ' +
-    'left like limit natural not notnull null offset on or order outer primary references right rollback select set table then to ' +
-    'transaction union unique update using values when where with'
+    'add all alter and as autoincrement between by case cast check collate commit constraint create cross current_date current_time ' +
+    'current_timestamp default deferrable delete desc distinct drop else end escape except exists foreign from full group having if in ' +
+    'index indexed inner insert intersect into is isnull join left like limit natural not nothing notnull null offset on or order outer ' +
+    'primary raise references returning right rollback select set table then to transaction union unique update using values when ' +
+    'where with'
   ).split(' '),
 )
