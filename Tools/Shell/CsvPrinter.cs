@@ -5,39 +5,40 @@ using DistDb.Node.Api.Query;
 
 namespace DistDb.Tools.Shell;
 
-/// <summary>Prints rows as CSV in the nodes' format.</summary>
-internal sealed class CsvPrinter(TextWriter output) : RowsPrinter(output)
+/// <summary>Prints rows as CSV in the nodes' format, or as a list, which has the same fields without quotes.</summary>
+internal sealed class CsvPrinter(ShellOutput output) : RowsPrinter(output.Writer)
 {
     private readonly ArrayBufferWriter<byte> _buffer = new();
-    private bool _hasNames;
 
-    public override void End()
+    public override void Begin(IReadOnlyList<string> columns)
     {
-        var csv = new CsvRowsWriter(_buffer);
-        ShowNames(csv);
-        Flush();
+        if (output.HasHeaders)
+        {
+            Take([.. columns.Select(SqlValue.From)]);
+        }
     }
 
     protected override void Take(SqlValue[] row)
     {
-        var csv = new CsvRowsWriter(_buffer);
-        ShowNames(csv);
-        csv.Write(row);
-        Flush();
+        var separator = output.ColumnSeparator;
+        var line =
+            output.Mode != OutputMode.Csv ? string.Join(separator, row.Select(CsvRowsWriter.FieldOf))
+            : separator == "," ? Format(row)
+            : string.Join(separator, row.Select(Quote));
+        output.Write(line + output.RowSeparator);
     }
 
-    private void ShowNames(CsvRowsWriter csv)
+    private string Quote(SqlValue value)
     {
-        if (!_hasNames)
-        {
-            _hasNames = true;
-            csv.Begin(Columns);
-        }
+        var field = value.Kind == SqlValueKind.Null ? "" : Format([value]);
+        return field.Contains(output.ColumnSeparator, StringComparison.Ordinal) && field is not ['"', ..] ? $"\"{field}\"" : field;
     }
 
-    private void Flush()
+    /// <summary>Returns a line of CSV without its CRLF.</summary>
+    private string Format(SqlValue[] row)
     {
-        Output.Write(Encoding.UTF8.GetString(_buffer.WrittenSpan));
         _buffer.ResetWrittenCount();
+        new CsvRowsWriter(_buffer).Write(row);
+        return Encoding.UTF8.GetString(_buffer.WrittenSpan[..^2]);
     }
 }
