@@ -48,7 +48,15 @@ export const test = base.extend<TestFixtures, WorkerFixtures>({
 /** Opens a page of the console, such as `master/table`. */
 export async function open(page: Page, url: string, path: string): Promise<void> {
   await page.goto(`${url}/#/${path}`)
-  await expect(page.getByText(/of \d+ nodes up/)).toBeVisible()
+  await expect(page.getByText(/of \d+ nodes? up/)).toBeVisible()
+}
+
+/** Replaces the text in the SQL editor, and puts the cursor at its start. The editor may not notice the selection of `fill` in time. */
+export async function write(page: Page, sql: string): Promise<void> {
+  await page.getByRole('textbox', { name: 'SQL' }).click()
+  await page.keyboard.press('Control+a')
+  await page.keyboard.insertText(sql)
+  await page.keyboard.press('Control+Home')
 }
 
 /** Selects an option of a drop-down list. */

@@ -214,6 +214,10 @@ public sealed class ClusterDiagnosisTests
     }
 
     [Fact]
+    public void Writes_are_not_reported_as_ok_without_a_majority() =>
+        ClusterOf("down down up").Checks.Should().NotContain(c => c.Name == "writes");
+
+    [Fact]
     public void Lost_master_is_reported() =>
         ClusterOf("down up up").Checks.Should().ContainSingle(c => c.Name == "master" && !c.Ok).Which.Advice.Should().Contain("promote");
 

@@ -70,7 +70,7 @@ test('restores a listed backup and a point in time into new databases', async ({
   await page.getByRole('button', { name: 'Restore a point in time' }).click()
   await page.getByLabel('As of').fill('2020-01-01T00:00')
   await page.getByRole('button', { name: 'Restore', exact: true }).click()
-  await expect(page.getByRole('dialog').getByRole('alert')).toContainText('Nothing was restored')
+  await expect(page.getByRole('dialog').getByRole('alert')).toContainText(/1 Jan 2020, 00:00:00.*Nothing was restored/)
   const local = new Date(time.getTime() - time.getTimezoneOffset() * 60_000).toISOString()
   await page.getByLabel('As of').fill(local.replace(/(:00)?\.000Z$/, ''))
   await restoreAs(page, 'earlier', 7)
@@ -157,6 +157,28 @@ test('restores a database from the archive of all, and rejects damaged and encry
   await submit()
   await expect(page.getByText('Database "shop_copy" imported')).toBeVisible()
   expect(await valuesIn('shop_copy')).toEqual([['a lamp']])
+})
+
+test('restores an encrypted backup', async ({ page }) => {
+  const [key, target] = [join(folder, 'backup.key'), join(folder, 'encrypted')]
+  writeFileSync(key, 'ab'.repeat(32), { mode: 0o600 })
+  const options = { DISTDB_BACKUP_TO: target, DISTDB_BACKUP_EVERY: '2s', DISTDB_BACKUP_KEEP: '1000', DISTDB_BACKUP_KEY_FILE: key }
+  const sealed = await Cluster.start(1, options)
+  try {
+    await sealed.exec("CREATE TABLE t AS SELECT 'a secret' AS a")
+    const time = Date.now()
+    const list = async () => JSON.parse((await sealed.get(0, '/backups')).text) as { backups: { name: string; made_at: string }[] }
+    await expect.poll(async () => Date.parse((await list()).backups[0]?.made_at ?? '')).toBeGreaterThan(time)
+    const { name } = (await list()).backups[0]!
+    expect(readFileSync(join(target, name), 'latin1')).toMatch(/^DistDb encrypted/)
+    await open(page, sealed.url(0), 'backups')
+    await page.getByRole('button', { name: `Restore ${name}` }).click()
+    await page.getByRole('button', { name: 'Restore', exact: true }).click()
+    await expect(page.getByText('Database "main_restored" restored')).toBeVisible()
+    expect((await sealed.send({ command: 'query', database: 'main_restored', query: 'SELECT a FROM t' })).rows).toEqual([['a secret']])
+  } finally {
+    await sealed.stop()
+  }
 })
 
 async function restoreAs(page: Page, database: string, value: number): Promise<void> {

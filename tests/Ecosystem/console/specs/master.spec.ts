@@ -8,6 +8,7 @@ test('creates and drops a database, from any node @main', async ({ page, cluster
   await page.getByRole('button', { name: 'Create database' }).click()
   await expect(page.locator('tr[data-database="shop"]')).toBeVisible()
   await page.getByRole('button', { name: 'Drop shop' }).click()
+  await expect(page.getByRole('dialog')).toContainText('those for only this database are revoked')
   const drop = page.getByRole('dialog').getByRole('button', { name: 'Drop', exact: true })
   await page.getByLabel(/^Type shop to confirm/).fill('sho')
   await expect(drop).toBeDisabled()

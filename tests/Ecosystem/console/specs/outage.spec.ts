@@ -1,5 +1,5 @@
 import { Cluster } from '../cluster.ts'
-import { expect, expectAccessible, expectToFit, open, test as base } from '../fixtures.ts'
+import { expect, expectAccessible, expectToFit, open, test as base, write } from '../fixtures.ts'
 
 const test = base.extend<{ trio: Cluster }>({
   trio: async ({}, use) => {
@@ -20,7 +20,7 @@ test("without a majority, the console shows the node's own data as possibly old 
   await expect(notice).toHaveCount(0)
 
   await Promise.all([trio.kill(0), trio.kill(2)])
-  await page.getByRole('textbox', { name: 'SQL' }).fill('SELECT upper(name) FROM pets')
+  await write(page, 'SELECT upper(name) FROM pets')
   await page.getByRole('button', { name: 'Run all' }).click()
   await expect(results).toContainText('REX')
   await expect(notice).toContainText('cannot reach a majority')

@@ -2,18 +2,10 @@ import { once } from 'node:events'
 import { connect, createServer, type AddressInfo } from 'node:net'
 import { pipeline } from 'node:stream'
 import type { Route } from '@playwright/test'
-import { expect, expectAccessible, expectToFit, open, test, type Page } from '../fixtures.ts'
+import { expect, expectAccessible, expectToFit, open, test, write, type Page } from '../fixtures.ts'
 import { cellsOf } from '../workbook.ts'
 
 const runKey = 'Control+Enter'
-
-/** Replaces the text in the editor, and puts the cursor at its start. */
-async function write(page: Page, sql: string): Promise<void> {
-  await page.getByRole('textbox', { name: 'SQL' }).click()
-  await page.keyboard.press('Control+a')
-  await page.keyboard.insertText(sql)
-  await page.keyboard.press('Control+Home')
-}
 
 function cell(page: Page, row: number, column: number) {
   return page.locator(`.grid-cell[data-row="${row}"][data-column="${column}"]`)
@@ -305,6 +297,8 @@ test('through a tunnel to another node, explains why it cannot reach the master,
     await page.getByRole('button', { name: 'Run all' }).click()
     await expect(page.getByRole('alert')).toContainText(/This browser cannot reach the master.*reports that node 0 is up.*tunnel/)
     await expect(page.getByRole('button', { name: /the master and run there/ })).toHaveCount(0)
+    await page.getByRole('link', { name: 'Outbox' }).click()
+    await expect(page.getByText('The outbox of node 1 is empty')).toBeVisible()
   } finally {
     tunnel.close()
   }

@@ -1,5 +1,5 @@
 import { Cluster } from '../cluster.ts'
-import { choose, expect, open, test } from '../fixtures.ts'
+import { choose, expect, open, test, write } from '../fixtures.ts'
 
 test('says what works without a majority, and that it knows nothing without a node', async ({ page }) => {
   test.slow()
@@ -24,16 +24,16 @@ test('says what works without a majority, and that it knows nothing without a no
 
 test('shows the failure of a script, whichever result was selected before, and no error for a plan', async ({ page, cluster }) => {
   await open(page, cluster.url(0), 'sql?query=SELECT 1; SELECT 2')
-  const [results, editor] = [page.getByRole('region', { name: 'Results' }), page.getByRole('textbox', { name: 'SQL' })]
+  const results = page.getByRole('region', { name: 'Results' })
   await page.getByRole('button', { name: 'Run all' }).click()
   await results.getByRole('button', { name: /SELECT 1.*1 row/ }).click()
   await results.getByRole('button', { name: 'Plan' }).click()
-  await editor.fill(`${'SELECT 1; '.repeat(9)}SELECT * FROM missing`)
+  await write(page, `${'SELECT 1; '.repeat(9)}SELECT * FROM missing`)
   await page.getByRole('button', { name: 'Run all' }).click()
   await expect(results.getByRole('alert')).toContainText('no such table')
   await expect(results.getByRole('button', { name: /missing.*failed/ })).toBeInViewport()
 
-  await editor.fill('CREATE TABLE planned (a)')
+  await write(page, 'CREATE TABLE planned (a)')
   await page.getByRole('button', { name: 'Run all' }).click()
   await expect(results).toContainText('This statement has no plan.')
 })
@@ -77,4 +77,28 @@ test('a chart has its full height after a script, and a pie can show another col
   await page.getByText('Pie', { exact: true }).click()
   await choose(page, 'Values', 'tiny')
   await expect(page.locator('.sql-pie')).toContainText('a 0.0004')
+})
+
+test('the dialog for a rollback says that changes are lost', async ({ page, cluster }) => {
+  await cluster.exec('CREATE TABLE undecided (a)')
+  await open(page, cluster.url(0), 'activity')
+  const begun = await page.request.post(`${cluster.url(0)}/transactions`, { data: { mode: 'immediate' } })
+  const { id } = (await begun.json()) as { id: string }
+  await page.request.post(`${cluster.url(0)}/transactions/${id}`, { data: { statements: [{ query: 'INSERT INTO undecided VALUES (1)' }] } })
+  await page.getByRole('row', { name: /transaction/ }).getByRole('button', { name: /^Cancel/ }).click()
+  await expect(page.getByRole('dialog')).toContainText('All its changes are discarded')
+  await page.getByRole('dialog').getByRole('button', { name: 'Roll back' }).click()
+  await expect(page.getByRole('dialog')).toHaveCount(0)
+  expect((await cluster.send({ command: 'query', query: 'SELECT * FROM undecided' })).rows).toEqual([])
+})
+
+test('advises a reload for a node that has joined after the page was loaded', async ({ page, cluster, complaints }) => {
+  const status = JSON.parse((await cluster.get(0, '/cluster')).text) as { nodes: unknown[] }
+  const body = `event: cluster\ndata: ${JSON.stringify({ ...status, nodes: status.nodes.slice(0, 2) })}\n\n`
+  await page.route('**/events', route => route.fulfill({ contentType: 'text/event-stream', body }), { times: 1 })
+  await open(page, cluster.url(0), 'cluster')
+  await expect(page.getByText('3 of 3 nodes up')).toBeVisible()
+  await choose(page, 'Connected node', 'Node 2')
+  await expect(page.getByRole('alert')).toContainText('Reload the page')
+  expect(complaints.splice(0).join()).toMatch(/Content.Security.Policy/)
 })

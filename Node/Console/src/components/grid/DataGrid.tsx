@@ -146,6 +146,11 @@ export function DataGrid({
   }
   const open = (cell: CellPosition) => (cell.row < 0 ? onSort?.(cell.column) : onOpen(cell))
 
+  const valueAt = (row: number, column: number) => {
+    const draft = drafts?.get(row)?.get(column)
+    return draft === undefined ? (rows[row]![column] ?? null) : draft
+  }
+
   const onKeyDown = (event: KeyboardEvent) => {
     if (event.target !== scroller.current || columns.length === 0 || (rows.length === 0 && !onSort)) {
       return
@@ -171,7 +176,8 @@ export function DataGrid({
     } else if ((event.key === '+' || event.key === '-') && !isFar && selection) {
       resize(head.column, widths[head.column]! + (event.key === '+' ? widthStepPx : -widthStepPx))
     } else if (isFar && event.key.toLowerCase() === 'c' && selection) {
-      copy(result, rectangleOf(selection))
+      const shownRows = rows.map((values, row) => (drafts?.has(row) ? values.map((_, column) => valueAt(row, column)) : values))
+      copy({ columns, rows: shownRows }, rectangleOf(selection))
     } else if (isFar && event.key.toLowerCase() === 'a' && rows.length > 0) {
       change({ anchor: { row: 0, column: 0 }, head: { row: rows.length - 1, column: columns.length - 1 } })
     } else {
@@ -261,8 +267,7 @@ export function DataGrid({
               {firstNumber + row}
             </div>
             {shown.map(({ index, start, size }) => {
-              const draft = drafts?.get(row)?.get(index)
-              const value = draft === undefined ? (rows[row]![index] ?? null) : draft
+              const value = valueAt(row, index)
               const cell = (
                 <GridBodyCell
                   key={index}
@@ -270,7 +275,7 @@ export function DataGrid({
                   value={value}
                   type={columns[index]!.type}
                   isSelected={rectangle !== null && isWithin(rectangle, row, index)}
-                  isDraft={draft !== undefined}
+                  isDraft={drafts?.get(row)?.has(index) ?? false}
                   link={linkOf?.({ row, column: index }, value) ?? null}
                 />
               )

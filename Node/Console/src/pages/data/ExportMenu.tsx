@@ -10,10 +10,11 @@ import { columnsOf, toTsv, type Result } from '../../components/sqlValues'
 import { rowsText } from '../../format'
 import { DownIcon } from '../../icons'
 import { useConnection } from '../../state/cluster'
+import { usePendingEdits } from '../../state/edits'
 
 interface ExportMenuProps {
   database: string
-  /** The name of the file, without an extension. */
+  /** The name of the table, which the file gets too. */
   name: string
   /** The command `search` for all matching rows. */
   search: object
@@ -27,6 +28,8 @@ interface ExportMenuProps {
 export function ExportMenu({ database, name, search, count, page }: ExportMenuProps) {
   const connection = useConnection()
   const [isBusy, setBusy] = useState(false)
+  const hasEdits = [...usePendingEdits().edits.values()].some(edit => edit.database === database && edit.table === name)
+  const [isConfirmed, setConfirmed] = useState(false)
   const run = async (action: () => Promise<unknown>) => {
     setBusy(true)
     try {
@@ -53,32 +56,41 @@ export function ExportMenu({ database, name, search, count, page }: ExportMenuPr
   }
   const pageText = rowsText(page.rows.length)
   return (
-    <Menu position="top-end" shadow="md">
+    <Menu position="top-end" shadow="md" onOpen={() => setConfirmed(false)}>
       <Menu.Target>
         <Button variant="default" size="compact-xs" loading={isBusy} rightSection={<DownIcon size={14} />}>
           Export {count === null ? 'all rows' : rowsText(count)}
         </Button>
       </Menu.Target>
-      <Menu.Dropdown>
-        <Menu.Item onClick={() => void run(() => save('xlsx'))}>Excel</Menu.Item>
-        <Menu.Item title={csvWarning} onClick={() => void run(() => save('csv'))}>
-          Exact CSV
-        </Menu.Item>
-        <Menu.Item onClick={() => void run(() => save('json'))}>JSON</Menu.Item>
-        <Menu.Item onClick={() => void run(copy)}>Copy</Menu.Item>
-        {count !== page.rows.length && (
-          <>
-            <Menu.Divider />
-            <Menu.Label>Only this page ({pageText})</Menu.Label>
-            <Menu.Item onClick={() => void run(() => saveWorkbook(connection, database, page, name))}>Page as Excel</Menu.Item>
-            <Menu.Item title={csvWarning} onClick={() => saveResult(page, name, 'csv')}>
-              Page as exact CSV
-            </Menu.Item>
-            <Menu.Item onClick={() => saveResult(page, name, 'json')}>Page as JSON</Menu.Item>
-            <Menu.Item onClick={() => void copyText(toTsv(page, true), pageText)}>Copy page</Menu.Item>
-          </>
-        )}
-      </Menu.Dropdown>
+      {hasEdits && !isConfirmed ? (
+        <Menu.Dropdown>
+          <Menu.Label>This table has unsaved changes. To include them, save first.</Menu.Label>
+          <Menu.Item closeMenuOnClick={false} onClick={() => setConfirmed(true)}>
+            Export without them
+          </Menu.Item>
+        </Menu.Dropdown>
+      ) : (
+        <Menu.Dropdown>
+          <Menu.Item onClick={() => void run(() => save('xlsx'))}>Excel</Menu.Item>
+          <Menu.Item title={csvWarning} onClick={() => void run(() => save('csv'))}>
+            Exact CSV
+          </Menu.Item>
+          <Menu.Item onClick={() => void run(() => save('json'))}>JSON</Menu.Item>
+          <Menu.Item onClick={() => void run(copy)}>Copy</Menu.Item>
+          {count !== page.rows.length && (
+            <>
+              <Menu.Divider />
+              <Menu.Label>Only this page ({pageText})</Menu.Label>
+              <Menu.Item onClick={() => void run(() => saveWorkbook(connection, database, page, name))}>Page as Excel</Menu.Item>
+              <Menu.Item title={csvWarning} onClick={() => saveResult(page, name, 'csv')}>
+                Page as exact CSV
+              </Menu.Item>
+              <Menu.Item onClick={() => saveResult(page, name, 'json')}>Page as JSON</Menu.Item>
+              <Menu.Item onClick={() => void copyText(toTsv(page, true), pageText)}>Copy page</Menu.Item>
+            </>
+          )}
+        </Menu.Dropdown>
+      )}
     </Menu>
   )
 }

@@ -59,7 +59,7 @@ export function DangerDialog({ dangers, target, onConfirm, onClose }: DangerDial
       onClose={onClose}
     >
       <Stack gap="sm">
-        {dangers.map(({ text, emptied }, i) => (
+        {dangers.map(({ text, emptied, dropsDatabase }, i) => (
           <div key={i}>
             <Text size="sm" className="mono" lineClamp={4}>
               {text}
@@ -67,6 +67,7 @@ export function DangerDialog({ dangers, target, onConfirm, onClose }: DangerDial
             <Text size="sm" fw={600} role="status">
               {effects?.[i] ?? 'Counting the affected rows…'}
             </Text>
+            {dropsDatabase && <Text size="sm">Tokens that are only for this database are revoked.</Text>}
             {emptied !== undefined && <CascadeList database={target.database} rows={allRowsOf(emptied)} />}
           </div>
         ))}

@@ -15,6 +15,8 @@ export interface Danger {
   readonly isUpperLimit: boolean
   /** The table that loses all rows, so that the deletion may cascade. */
   readonly emptied?: string | undefined
+  /** True if it drops a database, and so affects tokens. */
+  readonly dropsDatabase?: boolean
 }
 
 type Token = ReturnType<typeof tokenize>[number]
@@ -64,6 +66,7 @@ export function dangerOf(text: string, database: string, databases: readonly Dat
       text,
       effect: counts.length > 0 ? 'will be deleted' : null,
       database: dropped?.name ?? null,
+      dropsDatabase: dropped !== undefined,
       countQuery: `SELECT sum(n) FROM (${counts.join(' UNION ALL ')})`,
       isUpperLimit: false,
     }
