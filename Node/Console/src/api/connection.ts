@@ -168,7 +168,10 @@ export class Connection {
         void this.#findBlocked(base).then(blocked => this.#set({ blocked }))
       }
 
-      failed.add(base)
+      // A node that the user has left has not failed, so the page can return to it.
+      if (this.#wanted === null) {
+        failed.add(base)
+      }
     }
   }
 
