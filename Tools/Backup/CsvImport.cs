@@ -5,7 +5,6 @@ using DistDb.Data.Core;
 using DistDb.Node.Api.Csv;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Tools.Client;
-using Microsoft.AspNetCore.Http;
 
 namespace DistDb.Tools.Backup;
 

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Text;
 using System.Globalization;
 using DistDb.Data.Core;
@@ -23,6 +24,8 @@ internal sealed class CsvValues(CsvOptions options)
         ["n/a", "#n/a", "na", "nan", "null", "none", "nil", @"\n", "-", "--", "\u2013", "\u2014", "?", "#value!", "#div/0!", "#ref!"],
         StringComparer.OrdinalIgnoreCase
     ).GetAlternateLookup<ReadOnlySpan<char>>();
+
+    private static readonly SearchValues<char> _hexadecimal = SearchValues.Create("0123456789abcdefABCDEF/");
 
     private readonly CsvDates _dayFirst = new(DateOrder.DayFirst, hasShortYears: options.Dates is not null);
     private readonly CsvDates _monthFirst = new(DateOrder.MonthFirst, hasShortYears: options.Dates is not null);
@@ -155,7 +158,7 @@ internal sealed class CsvValues(CsvOptions options)
         var isNumber = MayBeNumber && !isTrueOrFalse && AddNumber(text, line);
         HasNumber |= isNumber;
         HasPadding |= text[^1] == '=';
-        HasWord = HasWord || (_isAllBase64 && !isNumber && !isTrueOrFalse && text.ContainsAnyExcept("0123456789abcdefABCDEF/"));
+        HasWord = HasWord || (_isAllBase64 && !isNumber && !isTrueOrFalse && text.ContainsAnyExcept(_hexadecimal));
         if (NoBoolean is null && boolean is null && !long.TryParse(text, CultureInfo.InvariantCulture, out _))
         {
             NoBoolean = new(line, text.ToString());

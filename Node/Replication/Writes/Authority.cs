@@ -56,7 +56,7 @@ internal sealed class Authority(AppliedState applied, DatabaseSet databases, Tim
         ?? CheckCreation(database, asOf)
         ?? CheckAlarm(database);
 
-    /// <summary>Whether a caller may see the stored results of an entry; see <see cref="StoredToken.MaySee"/>.</summary>
+    /// <summary>Whether a caller may see the stored results of an entry; older ones are only for admins.</summary>
     public bool MaySee(Caller caller, long index) =>
         caller.TokenId is not { } id || applied.Rules.Tokens?.FindById(id)?.MaySee(index, timeMs: long.MaxValue) == true;
 

@@ -31,7 +31,8 @@ public sealed class ShellCommandTests(SharedNode shared) : IClassFixture<SharedN
         output.Should().Contain("y,z").And.NotContain("\u001b");
 
         _folder.Write("bare.csv", "title\nn/a,1\n");
-        (await _folder.ShellAsync(".import --csv --skip 1 --header false --null n/a bare.csv bare")).Should().Contain("column2");
+        await _folder.ShellAsync(".import --csv --skip 1 --header false --null='n/a' bare.csv bare");
+        (await _folder.QueryAsync("SELECT column2 FROM bare WHERE column1 IS NULL")).Should().Be("[[1]]");
     }
 
     [Theory]
