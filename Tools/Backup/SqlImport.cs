@@ -25,7 +25,7 @@ internal static class SqlImport
     )
     {
         using var script = await ScriptReader.OpenAsync(File.OpenRead(scriptPath), cancellation);
-        var read = 0L;
+        var (read, lacksEnd) = (0L, IsDumpWithoutTransaction(scriptPath));
         using var connection = PlainSqlite.Open(path, extensions: extensions);
         PlainSqlite.Run(connection, "PRAGMA synchronous = OFF");
         PlainSqlite.Run(connection, "PRAGMA journal_mode = MEMORY");
@@ -37,6 +37,7 @@ internal static class SqlImport
         {
             read += statement.Text.Length;
             onProgress(read);
+            lacksEnd &= !statement.Text.StartsWith("PRAGMA foreign_keys=ON", StringComparison.Ordinal);
             try
             {
                 if (ScriptReader.IsCommand(statement.Text))
@@ -68,6 +69,20 @@ internal static class SqlImport
         {
             throw new ToolException("The file ends within a transaction and may be incomplete. Nothing was imported.", ExitCode.Failure);
         }
+
+        if (lacksEnd)
+        {
+            throw new ToolException("The dump lacks its last statement. Nothing was imported; dump the database again.", ExitCode.Failure);
+        }
+    }
+
+    /// <summary>Dumps of DistDb 0.7 have no COMMIT, so only their last PRAGMA shows that they are complete.</summary>
+    private static bool IsDumpWithoutTransaction(string scriptPath)
+    {
+        using var script = new StreamReader(scriptPath);
+        var start = new char[256];
+        return new string(start, 0, script.ReadBlock(start)).Split('\r', '\n')[0] is ['-', ..] line
+            && line.EndsWith(", dumped by distdb shell.", StringComparison.Ordinal);
     }
 
     private static int Authorize(AuthorizerAction action, string? table) =>

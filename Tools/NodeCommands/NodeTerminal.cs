@@ -30,7 +30,7 @@ internal static class NodeTerminal
         {
             try
             {
-                // A node that nobody types into needs no connection.
+                // The connection is needed only when a user types.
                 if (ShellRunner.ReadPlain("", input) is (EditorOutcome.Text, var text))
                 {
                     using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);

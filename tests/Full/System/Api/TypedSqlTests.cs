@@ -143,6 +143,14 @@ public sealed class TypedSqlTests(SharedCluster shared) : IClassFixture<SharedCl
     }
 
     [Fact]
+    public async Task A_dump_without_a_transaction_is_refused_if_it_was_cut_short()
+    {
+        _shops.Write("cut.sql", "-- Database main, dumped by distdb shell.\nPRAGMA foreign_keys=OFF;\nCREATE TABLE t (a);\n");
+
+        (await ImportAsync("cut.sql")).Error.Should().Contain("lacks its last statement");
+    }
+
+    [Fact]
     public async Task Foreign_keys_that_are_turned_on_again_in_a_transaction_leave_no_orphans()
     {
         await DoAsync("CREATE TABLE owners (id INTEGER PRIMARY KEY)");
