@@ -173,7 +173,7 @@ public sealed class ProtocolVersionTests
             .Assembly.GetTypes()
             .Where(t => t.IsSubclassOf(typeof(Operation)) && t.GetProperty(nameof(Operation.Protocol))!.DeclaringType == typeof(Operation))
             .Should()
-            .HaveCount(19, "the oldest peer has these, and older nodes would stop at any other");
+            .HaveCount(18, "the oldest peer has these, and older nodes would stop at any other");
 
     private static WriteBatch UnmarkedBatch(WriteCommand write) =>
         new(TimeMs: 1, Seed: 0, [new(write, default)]) { Protocol = ProtocolVersion.Unmarked };

@@ -1,3 +1,4 @@
+using System.Text.Unicode;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
@@ -147,7 +148,7 @@ public sealed class SqlFeatureTests : IDisposable
             rows.Add(
                 string.Join(
                     " | ",
-                    Enumerable.Range(0, reader.FieldCount).Select(i => Value(reader.GetValue(i))).Select(value => $"{value.Kind} {value}")
+                    Enumerable.Range(0, reader.FieldCount).Select(i => Value(reader, i)).Select(value => $"{value.Kind} {value}")
                 )
             );
         }
@@ -155,15 +156,17 @@ public sealed class SqlFeatureTests : IDisposable
         return rows;
     }
 
-    private static SqlValue Value(object value) =>
-        value switch
+    private static SqlValue Value(SqliteDataReader reader, int column) =>
+        reader.GetValue(column) switch
         {
             DBNull => SqlValue.Null,
             long integer => SqlValue.From(integer),
             double real => SqlValue.From(real),
+            // The reader would replace the bytes of a text that is not UTF-8. DistDb returns them.
+            string when reader.GetFieldValue<byte[]>(column) is var bytes && !Utf8.IsValid(bytes) => SqlValue.From(bytes),
             string text => SqlValue.From(text),
             byte[] blob => SqlValue.From(blob),
-            _ => throw new InvalidOperationException($"A value of {value.GetType()}."),
+            var value => throw new InvalidOperationException($"A value of {value.GetType()}."),
         };
 
     private bool Has(string module) =>
