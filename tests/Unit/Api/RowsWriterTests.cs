@@ -33,7 +33,7 @@ public sealed class RowsWriterTests
                     + ",\"\"\r\n"
                     + "-1.5,\"comma, \"\"quote\"\"\r\nline\"\r\n"
                     + "9e999,AP8=\r\n"
-                    + "3.0,ż😀 \r\n"
+                    + "3.0,\"ż😀 \"\r\n"
             );
 
     /// <param name="length">Values of more than 12,288 characters or bytes are written in pieces.</param>

@@ -184,11 +184,13 @@ public sealed class PragmaTests : IDisposable
     }
 
     [Fact]
-    public void Foreign_keys_enabled_in_a_transaction_are_enforced_after_it()
+    public void A_write_is_refused_if_its_transaction_has_enabled_foreign_keys_too_late()
     {
-        Succeed("PRAGMA foreign_keys = OFF", "PRAGMA foreign_keys = ON", "DELETE FROM parent");
+        _db.Fail(_db.Transaction(Sql("PRAGMA foreign_keys = OFF"), Sql("PRAGMA foreign_keys = ON"), Sql("DELETE FROM parent")))
+            .Detail.Should()
+            .Contain("neither checked nor cascaded");
 
-        _db.Value("SELECT count(*) FROM child").Should().Be(SqlValue.From(1), "a migration behind another one must not cascade");
+        _db.Value("SELECT count(*) FROM parent JOIN child").Should().Be(SqlValue.From(1));
     }
 
     [Fact]
