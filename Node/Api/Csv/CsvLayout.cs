@@ -108,9 +108,13 @@ internal sealed record CsvLayout(char Separator, IReadOnlyList<CsvTarget> Column
             );
         }
 
+        // A file with a single column shows no separator, so its commas belong to the values, as in 9,50. Integers have no such commas.
+        var hasIntegers =
+            known is [{ Records: [{ Names: [var only] }, ..] }, ..] && Affinities.Of(Find(table, only)!.Type) is Affinity.Integer;
+
         // If none fits, the likeliest one leads to the most helpful error. Below a title, most records have it.
         var candidates = known
-            .OrderBy(one => Splits(one.Records))
+            .OrderBy(one => hasIntegers ? 0 : Splits(one.Records))
             .Concat(fitting)
             .Concat(inHeader.OrderByDescending(one => Splits(one.Records)));
         var belowTitle = tries.Where(one => Splits(one.Records) > Math.Max(1, one.Records.Count / 2));

@@ -37,8 +37,8 @@ internal sealed class ImportEndpoint(
     private const int PreviewRows = 10;
     private const int PreviewBytes = 1 << 20;
 
-    private const string ColumnsSql = """
-        SELECT info.name, iif(list.type = 'virtual' AND info.type = '', 'TEXT', info.type), info."notnull",
+    private const string ColumnsSql = $"""
+        {OwnQuery.Prefix}SELECT info.name, iif(list.type = 'virtual' AND info.type = '', 'TEXT', info.type), info."notnull",
             info.type = 'ANY' COLLATE NOCASE AND list.strict, info.hidden > 1,
             EXISTS (SELECT 1 FROM sqlite_master WHERE tbl_name = ?1 COLLATE NOCASE
                 AND (sql LIKE '%CONFLICT%' OR sql LIKE '%RAISE%ROLLBACK%' OR sql LIKE '%RAISE%FAIL%')),

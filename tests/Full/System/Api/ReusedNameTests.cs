@@ -72,6 +72,7 @@ public sealed class ReusedNameTests
             "DELETE /saved-queries",
             "DELETE /activity/{id}",
             "GET /writes/{id}",
+            "GET /imports/{id}",
             "GET /changes",
             "POST /outbox/retry",
             "POST /outbox/discard",

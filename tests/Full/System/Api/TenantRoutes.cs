@@ -47,6 +47,8 @@ internal static class TenantRoutes
         ["GET /backup"] = ("/backup", null),
         ["GET /backup/{database}"] = ("/backup/shop", null),
         ["POST /restore/{database}"] = ("/restore/intruder", "{file}"),
+        ["POST /import/{database}"] = ("/import/shop?table=t", "a\nintruder\n"),
+        ["GET /imports/{id}"] = ("/imports/queued", null),
         ["GET /moves/{database}"] = ("/moves/shop", null),
         ["POST /moves/{database}"] = ("/moves/shop", $$"""{"step":"cancel","id":"{{Guid.Empty}}"}"""),
         ["GET /moves/{database}/copy"] = ($"/moves/shop/copy?id={Guid.Empty}", null),

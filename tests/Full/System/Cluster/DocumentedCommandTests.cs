@@ -64,6 +64,7 @@ public sealed class DocumentedCommandTests : IDisposable
             "CREATE TABLE articles (name TEXT); INSERT INTO articles VALUES ('a lamp');"
         );
         await File.WriteAllTextAsync(Path.Combine(_folder.FullName, "people.csv"), "name,age\nAnn,41\n");
+        await File.WriteAllTextAsync(Path.Combine(_folder.FullName, "prices.csv"), "article;price\nlamp;9,50\nchair;120,00\n");
         await File.WriteAllTextAsync(Path.Combine(_folder.FullName, "report.sql"), "SELECT count(*) AS users FROM users;\n");
         await File.WriteAllTextAsync(Path.Combine(_folder.CreateSubdirectory("migrations").FullName, "1.sql"), "CREATE TABLE users (a);");
         (await cluster.Master.ExecAsync("CREATE DATABASE shop_1")).IsOk.Should().BeTrue();
@@ -123,6 +124,7 @@ public sealed class DocumentedCommandTests : IDisposable
         (await RunAsync(cluster, "curl localhost:8080/metrics -H \"Authorization: Bearer $(cat distdb.token)\""))
             .Output.Should()
             .ContainAll(["process_open_fds", "distdb_database_file_bytes{"], "the dashboard needs them from the token for Prometheus");
+        (await RunAsync(cluster, """distdb shell --csv -c "SELECT max(price) FROM prices" """)).Output.Should().Contain("120");
         (await File.ReadAllTextAsync(Path.Combine(_folder.FullName, "report.csv"))).Should().StartWith("users");
     }
 

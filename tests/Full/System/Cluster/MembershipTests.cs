@@ -37,7 +37,7 @@ public sealed class MembershipTests(ITestOutputHelper output)
             var leader = await cluster.FindLeaderAsync();
             var victim = cluster.Nodes.Last(n => n != leader && n != cluster.Master);
             var survivor = cluster.Nodes.First(n => n != victim);
-            (await survivor.DeleteAsync($"/cluster/members/{victim.Id}")).Status.Should().Be(200);
+            await RemoveAsync(cluster, survivor, victim.Id);
             (await victim.WaitForExitAsync()).Should().Be(1);
             await Wait.ForAsync(() => victim.Log.Should().Contain("was removed from this cluster"));
             (await survivor.DeleteAsync($"/cluster/members/{victim.Id}")).Status.Should().Be(200, "clients may repeat the request");
@@ -56,12 +56,8 @@ public sealed class MembershipTests(ITestOutputHelper output)
     [Fact]
     public Task Node_confirms_its_own_removal() => RunAsync([], async cluster =>
         {
-            Answer answer = null!;
-            await cluster.WaitUntilAsync("the leader reaches the other nodes", async () =>
-                (answer = await cluster[2].DeleteAsync("/cluster/members/2")).Code != "conflict"
-            );
+            await RemoveAsync(cluster, cluster[2], 2);
 
-            answer.Status.Should().Be(200, answer.Text);
             (await cluster[2].WaitForExitAsync()).Should().Be(1);
             await cluster.WaitForMembersAsync("0 1");
         });
@@ -281,6 +277,16 @@ public sealed class MembershipTests(ITestOutputHelper output)
         });
 
     private static string Base(ProcessNode node) => node.Address.GetLeftPart(UriPartial.Authority);
+
+    /// <summary>A new leader refuses to remove a voter until it has heard from those that would remain.</summary>
+    private static async Task RemoveAsync(ProcessCluster cluster, ProcessNode through, int id)
+    {
+        Answer answer = null!;
+        await cluster.WaitUntilAsync("the leader reaches the other nodes", async () =>
+            (answer = await through.DeleteAsync($"/cluster/members/{id}")).Code != "conflict"
+        );
+        answer.Status.Should().Be(200, answer.Text);
+    }
 
     private async Task RunAsync(string[] options, Func<ProcessCluster, Task> test)
     {

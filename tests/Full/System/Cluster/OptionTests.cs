@@ -110,6 +110,7 @@ public sealed class OptionTests : IDisposable
         await ShouldPrintAsync("send-dummy --count 3 --concurrency 2 --to 1 --prefix option --retry-for 20", "3");
         await ShouldPrintAsync("shell --database main --consistency strong --command \"SELECT name FROM items\"", "chair");
         await ShouldPrintAsync("shell --command \"SELECT count(*) AS n FROM users WHERE username LIKE 'option%'\" --csv", "n\r\n6");
+        (await RunAsync("shell --xlsx --command \"SELECT name FROM items\"")).Error.Should().Contain("redirect a workbook to a file");
         await ShouldPrintAsync("shell --databases m* --command \"SELECT name FROM items\"", "chair");
         await File.WriteAllTextAsync(Path.Combine(cluster.Folder, "1_notes.sql"), "CREATE TABLE notes (a)");
         await ShouldPrintAsync("migrate {folder} --databases main --baseline 0", "1 recorded");

@@ -253,19 +253,20 @@ public sealed class RoundTripTests(SharedNode shared) : IClassFixture<SharedNode
         await File.WriteAllTextAsync(PathOf("rows.tsv"), "a\tb\n1\t2\n");
         await File.WriteAllTextAsync(PathOf("dump.sql"), "CREATE TABLE t(a);");
 
-        (await TryRunAsync("import", "main", PathOf("rows.tsv"))).Error.Should().Contain("CSV needs --table");
-        (await RunAsync("import", "main", PathOf("rows.tsv"), "--table", "tabs")).Error.Should().Contain(@"--separator '\t'");
+        (await TryRunAsync("import", "main", PathOf("rows.tsv"))).Error.Should().Contain("specify it with --table");
+        await RunAsync("import", "main", PathOf("rows.tsv"), "--table", "tabs");
+        (await QueryAsync("main", "SELECT b FROM tabs")).Should().Be("b 2");
         (await TryRunAsync("restore", "main", "--from", PathOf("dump.sql"))).Error.Should().Contain("use 'distdb import'");
         (await TryRunAsync("import", "main", PathOf("dump.sql"))).Error.Should().Contain("--replace");
     }
 
     [Fact]
-    public async Task Import_rejects_a_pipe()
+    public async Task Import_reads_a_pipe()
     {
         var command = $"echo 'CREATE TABLE t(a);' | distdb import piped /dev/stdin --url {Cluster.Master.Address}";
         var (exitCode, output) = await BashCommand.RunAsync(_folder.FullName, command);
-        exitCode.Should().Be(ExitCode.WrongUsage, output);
-        output.Should().Contain("Save the data to a file first");
+        exitCode.Should().Be(ExitCode.Success, output);
+        (await QueryAsync("piped", "SELECT count(a) AS n FROM t")).Should().Be("n 0");
     }
 
     private static void Insert(SqliteConnection connection, string sql, object value)
@@ -376,7 +377,7 @@ public sealed class RoundTripTests(SharedNode shared) : IClassFixture<SharedNode
                     column => export.Error.Split('\n').SingleOrDefault(line => line.Contains($"column {SqlName.Quote(column)} ")) ?? ""
                 );
             var options = warnings.SelectMany(one =>
-                ((string[])["--base64", "--text"]).Where(one.Value.Contains).Select(option => $"{option}={one.Key}")
+                ((string[])["=BLOB", "=TEXT"]).Where(one.Value.Contains).Select(type => $"--type={one.Key}{type}")
             );
             var lost = warnings.Where(one => one.Value.Contains(".dump")).Select(one => one.Key).ToList();
 

@@ -32,7 +32,7 @@ public sealed class ShellCommandTests(SharedNode shared) : IClassFixture<SharedN
 
         _folder.Write("bare.csv", "title\nn/a,1\n");
         await _folder.ShellAsync(".import --csv --skip 1 --header false --null='n/a' bare.csv bare");
-        (await _folder.QueryAsync("SELECT column2 FROM bare WHERE column1 IS NULL")).Should().Be("[[1]]");
+        (await _folder.QueryAsync("SELECT column2 FROM bare WHERE column1 IS NULL")).Should().Be("a,1");
     }
 
     [Theory]
