@@ -24,7 +24,7 @@ if native=$("$root/packaging/native.sh" --find); then
   exec "$native" cluster "$@"
 fi
 
-command -v dotnet >/dev/null || fail "the build requires the .NET SDK 10 or newer; see https://dotnet.microsoft.com/download"
+command -v dotnet >/dev/null || fail "the build requires the .NET SDK 11 or newer; see https://dotnet.microsoft.com/download"
 # With a separate directory, other builds do not replace the files of running nodes. The compiler runs too briefly to gain from recompiling
 # its own code.
 echo "Building ..."

@@ -77,7 +77,7 @@ internal static partial class NodeProcess
         }
         catch (Exception e) when (DescribeFailure(e, settings.Location.Port) is not null)
         {
-            await Console.Error.WriteLineAsync(DescribeFailure(e, settings.Location.Port));
+            Console.Error.WriteLine(DescribeFailure(e, settings.Location.Port));
             return 1;
         }
     }

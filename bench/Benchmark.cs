@@ -28,7 +28,7 @@ internal sealed class Benchmark(Uri url, TimeSpan warmUp, TimeSpan time, TextWri
         var cluster = await client.GetClusterAsync(url, cancellation).ConfigureAwait(false);
         await Workload.PrepareAsync(client, cluster, cancellation).ConfigureAwait(false);
 
-        await progress.WriteLineAsync("disk: 4 KiB write and sync").ConfigureAwait(false);
+        progress.WriteLine("disk: 4 KiB write and sync");
         var measurements = new List<Measurement> { new("sync", "disk", 1, DiskProbe.Run(dataFolder, time)) };
         foreach (var operation in operations)
         {
@@ -37,9 +37,7 @@ internal sealed class Benchmark(Uri url, TimeSpan warmUp, TimeSpan time, TextWri
             {
                 foreach (var clients in clientCounts)
                 {
-                    await progress
-                        .WriteLineAsync($"{Workload.NameOf(operation)} through {through}, {clients} clients")
-                        .ConfigureAwait(false);
+                    progress.WriteLine($"{Workload.NameOf(operation)} through {through}, {clients} clients");
                     measurements.Add(await MeasureAsync(client, operation, through, clients, cancellation).ConfigureAwait(false));
                 }
             }

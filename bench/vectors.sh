@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Times the search for the ten nearest vectors with 768 dimensions, in turns: on a node over HTTP, and with libSQL on a file.
-# Usage: bench/vectors.sh [ROWS]. The default is 10,000 rows. Requires npm with Node.js 20.19 or newer.
+# Usage: bench/vectors.sh [ROWS]. The default is 10,000 rows. Requires npm with Node.js 26 or newer.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . tests/Support/need.sh

@@ -1,10 +1,10 @@
 # The image of DistDb; see docs/containers.md. In a clone: docker build -f packaging/Dockerfile -t distdb .
 
 # Has Node.js for the web console, a C compiler, and the same C library as the image below.
-FROM node:22-bookworm AS build
+FROM node:26-bookworm AS build
 ENV PATH=$PATH:/usr/share/dotnet DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1
 RUN command -v dotnet || { curl -fsSLO https://dot.net/v1/dotnet-install.sh \
-  && bash dotnet-install.sh --channel 10.0 --install-dir /usr/share/dotnet; }
+  && bash dotnet-install.sh --channel 11.0 --install-dir /usr/share/dotnet; }
 COPY . /source
 RUN install "$(/source/packaging/native.sh)" /distdb
 

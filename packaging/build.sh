@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds packages, with checksums and SBOMs. Any machine with the .NET SDK 10 can build them for all systems.
+# Builds packages, with checksums and SBOMs. Any machine with the .NET SDK 11 can build them for all systems.
 #
 # Usage: packaging/build.sh [--output DIRECTORY] [TARGET...]  default: artifacts/packages, and all targets
 #   nuget        the NuGet packages for applications

@@ -54,7 +54,7 @@ need_mounts() {
     cannot_run "This suite mounts small disks, so it requires root, and permission to mount."
 }
 
-has dotnet || { echo "The tests require the .NET SDK 10 or newer; see https://dotnet.microsoft.com/download" >&2; exit 1; }
+has dotnet || { echo "The tests require the .NET SDK 11 or newer; see https://dotnet.microsoft.com/download" >&2; exit 1; }
 if [[ ${1:-} == --install ]]; then
   export INSTALL_PACKAGES=yes
   shift

@@ -20,10 +20,10 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-dotnet@v5
         with:
-          dotnet-version: 10.0.x
+          dotnet-version: 11.0.x
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
       - run: |
           git config --global --add safe.directory "$PWD"
           apt-get update && apt-get install -y --no-install-recommends zip

@@ -18,10 +18,10 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-dotnet@v5
         with:
-          dotnet-version: 10.0.x
+          dotnet-version: 11.0.x
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
       - run: docs/site/build.sh
       - uses: actions/upload-pages-artifact@v4
         with:

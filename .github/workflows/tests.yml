@@ -31,10 +31,10 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-dotnet@v5
         with:
-          dotnet-version: 10.0.x
+          dotnet-version: 11.0.x
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
 
       # The other tests need Linux: its signals, /proc, and Debian's packages.
       - name: Run the README's test command, with the extended tests

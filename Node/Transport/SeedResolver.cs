@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using DnsClient;
+using DnsResponseCode = DnsClient.DnsResponseCode;
 
 namespace DistDb.Node.Transport;
 

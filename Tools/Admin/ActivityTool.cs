@@ -38,7 +38,7 @@ internal static class ActivityTool
                         node => cluster.Client.SendAsync(node, HttpMethod.Delete, "/activity/" + Uri.EscapeDataString(id), cancellation),
                         cancellation
                     );
-                    await (settings.Json || settings.Csv ? TextWriter.Null : output).WriteLineAsync($"Cancelled {id}.");
+                    (settings.Json || settings.Csv ? TextWriter.Null : output).WriteLine($"Cancelled {id}.");
                     return ExitCode.Success;
                 }
 
@@ -46,7 +46,7 @@ internal static class ActivityTool
                 Show(answer, settings, output);
                 foreach (var (node, detail) in answer.Missing)
                 {
-                    await parsed.InvocationConfiguration.Error.WriteLineAsync($"distdb: The activity of node {node} is missing. {detail}");
+                    parsed.InvocationConfiguration.Error.WriteLine($"distdb: The activity of node {node} is missing. {detail}");
                 }
 
                 return ExitCode.Success;

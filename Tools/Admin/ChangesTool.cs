@@ -84,9 +84,7 @@ internal static class ChangesTool
                 }
 
                 await cluster.SendAsync(node => cluster.Client.SendAsync(node, HttpMethod.Delete, path, cancellation), cancellation);
-                await parsed.InvocationConfiguration.Error.WriteLineAsync(
-                    $"distdb: purged the change feed of \"{parsed.GetValue(database)}\"."
-                );
+                parsed.InvocationConfiguration.Error.WriteLine($"distdb: purged the change feed of \"{parsed.GetValue(database)}\".");
                 return ExitCode.Success;
             }
         );

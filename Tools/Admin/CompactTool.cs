@@ -64,7 +64,7 @@ internal static class CompactTool
                 settings.Json ? new JsonObject { ["database"] = name, ["unused_bytes"] = unused }.ToJsonString()
                 : unused == 0 ? $"{name}: no unused space."
                 : $"{name}: each node releases {ByteSize.Describe(unused)} in the background.";
-            await output.WriteLineAsync(line);
+            output.WriteLine(line);
         }
 
         return ExitCode.Success;

@@ -35,7 +35,7 @@ internal static class DoctorTool
                 var output = parsed.InvocationConfiguration.Output;
                 if (settings.Json)
                 {
-                    await output.WriteLineAsync(ToolJson.Write(checks, DiagnosisJsonContext.Default.IReadOnlyListDiagnosis));
+                    output.WriteLine(ToolJson.Write(checks, DiagnosisJsonContext.Default.IReadOnlyListDiagnosis));
                 }
                 else
                 {

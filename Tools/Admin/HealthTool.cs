@@ -29,7 +29,7 @@ internal static class HealthTool
                 var settings = connection.Read(parsed);
                 using var client = settings.Connect();
                 var health = await client.GetReadinessAsync(settings.Urls is [var first, ..] ? first : settings.NodeAt(0), cancellation);
-                await parsed.InvocationConfiguration.Output.WriteLineAsync(
+                parsed.InvocationConfiguration.Output.WriteLine(
                     settings.Json ? ToolJson.Write(health, ApiJsonContext.Default.HealthStatus)
                     : health.Detail is null ? health.Status
                     : $"{health.Status}: {health.Detail}"

@@ -120,7 +120,7 @@ internal static class MembersTool
         var output = parsed.InvocationConfiguration.Output;
         if (settings.Json)
         {
-            await output.WriteLineAsync(ToolJson.Write(answer, ApiJsonContext.Default.MembersAnswer));
+            output.WriteLine(ToolJson.Write(answer, ApiJsonContext.Default.MembersAnswer));
         }
         else
         {

@@ -111,7 +111,7 @@ internal static class OutboxTool
                 parameters += parsed.GetValue(acceptsSchema) ? "&accept_schema=true" : "";
                 parameters += parsed.GetValue(takesOver) ? "&take_over=true" : "";
                 await client.SendAsync(node, HttpMethod.Post, $"/outbox/{(isRetry ? "retry" : "discard")}?{parameters}", cancellation);
-                await (settings.Json || settings.Csv ? TextWriter.Null : output).WriteLineAsync(
+                (settings.Json || settings.Csv ? TextWriter.Null : output).WriteLine(
                     !isRetry ? "Discarded."
                     : parsed.GetValue(acceptsKeys) ? "Retrying, and accepting different keys. Check the rows that refer to the old keys."
                     : "Retrying. A write that fails is listed as a conflict again."

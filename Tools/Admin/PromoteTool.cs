@@ -36,7 +36,7 @@ internal static class PromoteTool
                     new PromoteRequest(parsed.GetValue(id)),
                     cancellation
                 );
-                await output.WriteLineAsync(
+                output.WriteLine(
                     settings.Json
                         ? ToolJson.Write(answer, Node.Api.ApiJsonContext.Default.PromoteAnswer)
                         : $"Node {answer.Master} is the master as of entry {answer.Index}."

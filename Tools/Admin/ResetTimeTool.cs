@@ -28,7 +28,7 @@ internal static class ResetTimeTool
                 var settings = connection.Read(parsed);
                 using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
                 var answer = await cluster.RequestAsync<ResetTimeAnswer>(HttpMethod.Post, "/cluster/reset-time", null, cancellation);
-                await parsed.InvocationConfiguration.Output.WriteLineAsync(
+                parsed.InvocationConfiguration.Output.WriteLine(
                     settings.Json
                         ? ToolJson.Write(answer, Node.Api.ApiJsonContext.Default.ResetTimeAnswer)
                         : $"The cluster's time follows the clocks again as of entry {answer.Index}. Your tables may still contain "

@@ -43,7 +43,7 @@ internal static class SettingsTool
                         cancellation
                     )
                     : await cluster.GetAsync<SharedSettings>("/cluster/settings", cancellation);
-                await parsed.InvocationConfiguration.Output.WriteLineAsync(
+                parsed.InvocationConfiguration.Output.WriteLine(
                     options.Json
                         ? ToolJson.Write(settings, ApiJsonContext.Default.SharedSettings)
                         : $"schema-changes: {settings.SchemaChanges}"

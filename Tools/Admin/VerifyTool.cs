@@ -69,7 +69,7 @@ internal static class VerifyTool
                 var isKept = answer.Nodes.Any(n => n.Id == parsed.GetValue(keep) && n.Health == "healthy");
                 if (settings.Json)
                 {
-                    await output.WriteLineAsync(ToolJson.Write(answer, ApiJsonContext.Default.VerificationStatus));
+                    output.WriteLine(ToolJson.Write(answer, ApiJsonContext.Default.VerificationStatus));
                 }
                 else
                 {
@@ -103,7 +103,7 @@ internal static class VerifyTool
                         {
                             if ((await observer.GetStatusAsync(node, cancellation)).Verifying is { } progress)
                             {
-                                await parsed.InvocationConfiguration.Error.WriteLineAsync(
+                                parsed.InvocationConfiguration.Error.WriteLine(
                                     $"Compared {progress.DatabasesDone} of {progress.DatabasesTotal} databases; "
                                         + $"read {progress.RowsRead} rows."
                                 );

@@ -126,7 +126,7 @@ internal static class BackupTool
                     parsed.GetValue(key.AllowUnencrypted),
                     cancellation
                 );
-                await parsed.InvocationConfiguration.Output.WriteLineAsync(
+                parsed.InvocationConfiguration.Output.WriteLine(
                     settings.Json ? JsonSerializer.Serialize(done, BackupJsonContext.Default.BackupResult) : done.Describe()
                 );
                 return done.Gaps is null ? ExitCode.Success : throw Incomplete(done.Gaps);

@@ -94,7 +94,7 @@ internal sealed class CheckOptions
             );
         }
 
-        await console.Output.WriteLineAsync(
+        console.Output.WriteLine(
             asJson
                 ? JsonSerializer.Serialize(report, BackupJsonContext.Default.BackupCheckReport)
                 : string.Join('\n', Describe(report, archives))

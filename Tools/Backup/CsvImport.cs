@@ -66,7 +66,7 @@ internal sealed partial class CsvImport(ConnectionSettings settings, string data
             );
             foreach (var warning in answer.Warnings)
             {
-                await error.WriteLineAsync($"Warning: {ToolConsole.Printable(ForTools(warning))}");
+                error.WriteLine($"Warning: {ToolConsole.Printable(ForTools(warning))}");
             }
 
             return answer;

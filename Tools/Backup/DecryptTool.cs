@@ -52,7 +52,7 @@ internal static class DecryptTool
                     throw new ToolException($"{path} cannot be decrypted: {e.Message} Nothing was written.", ExitCode.Failure);
                 }
 
-                await parsed.InvocationConfiguration.Output.WriteLineAsync($"Saved {Path.GetFullPath(plain)}.");
+                parsed.InvocationConfiguration.Output.WriteLine($"Saved {Path.GetFullPath(plain)}.");
                 return ExitCode.Success;
             }
         );

@@ -71,7 +71,7 @@ internal static class ImportTool
                         parsed.InvocationConfiguration
                     );
                     var answer = await import.RunAsync(path, console.Error, cancellation);
-                    await console.Output.WriteLineAsync(
+                    console.Output.WriteLine(
                         settings.Json ? ToolJson.Write(answer, ApiJsonContext.Default.ImportAnswer) : CsvImport.Describe(answer)
                     );
                     return ExitCode.Success;

@@ -131,7 +131,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
             await source.StepAsync(new(MoveRequest.Commit, id, Tokens: arrival.Tokens), cancellation);
             foreach (var warning in arrival.Warnings)
             {
-                await notes.WriteLineAsync($"Warning: {ToolConsole.Printable(warning)}");
+                notes.WriteLine($"Warning: {ToolConsole.Printable(warning)}");
             }
         }
         catch (Exception e) when (e is NodeFailure or ToolException or OperationCanceledException)
@@ -195,7 +195,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
         }
         catch (NodeFailure e) when (e.Code == DistDbException.Unreachable)
         {
-            await notes.WriteLineAsync(e.Message);
+            notes.WriteLine(e.Message);
             return false;
         }
     }
@@ -236,7 +236,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
         if (await source.ReadAsync(cancellation) is { State: MoveAnswer.Leaving } state)
         {
             await source.TryStepAsync(MoveRequest.Cancel, state.Id, cancellation);
-            await notes.WriteLineAsync($"distdb: cancelled an unfinished move of {Name} to {state.Address}.");
+            notes.WriteLine($"distdb: cancelled an unfinished move of {Name} to {state.Address}.");
         }
     }
 

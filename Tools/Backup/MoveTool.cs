@@ -103,7 +103,7 @@ internal static class MoveTool
                     : parsed.GetValue(cancel) ? move.CancelAsync(cancellation)
                     : move.RunAsync(forwarding, cancellation)
                 );
-                await console.Output.WriteLineAsync(
+                console.Output.WriteLine(
                     settings.Json ? ToolJson.Write(state, ApiJsonContext.Default.MoveAnswer)
                     : state.State == MoveAnswer.Moved ? $"{state.Database} has moved to {state.Address}."
                     : state.Exists ? $"{state.Database} stays in this cluster."

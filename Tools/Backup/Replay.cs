@@ -93,7 +93,7 @@ internal sealed class Replay(
         var results = report.Results;
         foreach (var result in results)
         {
-            await console.Error.WriteLineAsync(
+            console.Error.WriteLine(
                 string.Create(
                     CultureInfo.InvariantCulture,
                     $"{result.Database}: as of {result.Point}; {result.EntryCount} "
@@ -105,17 +105,17 @@ internal sealed class Replay(
 
         foreach (var warning in report.Warnings)
         {
-            await console.Error.WriteLineAsync($"Warning: {ToolConsole.Printable(warning)}");
+            console.Error.WriteLine($"Warning: {ToolConsole.Printable(warning)}");
         }
 
         if (target.IsLast && end is not null && results is [var first, ..] && first.DescribeMissingWrites(end) is { } missing)
         {
-            await console.Error.WriteLineAsync($"Warning: {missing}");
+            console.Error.WriteLine($"Warning: {missing}");
         }
 
         if (end is not null && report.Point.TimelineId == end.TimelineId && report.Point.Index > end.Index)
         {
-            await console.Error.WriteLineAsync(
+            console.Error.WriteLine(
                 "Warning: The restored data includes log entries that the cluster did not have when the restore began. If the nodes "
                     + "were started from old copies of their data directories, these are writes of the original cluster."
             );
@@ -123,7 +123,7 @@ internal sealed class Replay(
 
         if (results.Any(result => result.IsOtherSqlite))
         {
-            await console.Error.WriteLineAsync(
+            console.Error.WriteLine(
                 "Some of these entries were originally executed by another version of SQLite. All recorded "
                     + "effects match, but check the restored data if exact equality is important."
             );

@@ -201,7 +201,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
             backup = await _selector.FindBackupAsync(from, replay?.Target ?? PointInTimeTarget.Last, cancellation);
             if (backup.Location != from)
             {
-                await console.Error.WriteLineAsync($"Restoring {backup.Location}.");
+                console.Error.WriteLine($"Restoring {backup.Location}.");
             }
 
             var path = await TransferProgress.ShowAsync(console.Error, "Downloading", progress =>
@@ -233,7 +233,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
         // Not with --replace: the user may expect the backup to contain the target, and would lose it.
         if (names.Count == 0 && only is not null && source is null && listed.Count == 1 && !replaces)
         {
-            await console.Error.WriteLineAsync($"Restoring {_main}, the only database in the backup, as {target}.");
+            console.Error.WriteLine($"Restoring {_main}, the only database in the backup, as {target}.");
             File.Delete(Path.Combine(_folder.FullName, TokenFile.Name));
             (names, _) = await SelectAsync(backup, path, _main, cancellation);
         }
@@ -275,7 +275,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
             _tokens = WithTokens ? TokenFile.Read(_folder.FullName) ?? throw new InvalidDataException("It has no tokens.") : null;
             foreach (var warning in replay is null ? report.Warnings : [])
             {
-                await console.Error.WriteLineAsync($"Warning: {ToolConsole.Printable(warning)}");
+                console.Error.WriteLine($"Warning: {ToolConsole.Printable(warning)}");
             }
 
             foreach (var (database, reason) in report.Failures)

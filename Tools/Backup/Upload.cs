@@ -48,7 +48,7 @@ internal sealed class Upload(ConnectionSettings settings, InvocationConfiguratio
                     cancellation
                 )
             );
-            await console.Output.WriteLineAsync(
+            console.Output.WriteLine(
                 settings.Json
                     ? ToolJson.Write(answer, ApiJsonContext.Default.RestoreAnswer)
                     : string.Create(
@@ -59,14 +59,12 @@ internal sealed class Upload(ConnectionSettings settings, InvocationConfiguratio
             );
             if (answer.Tokens is [_, ..] tokens)
             {
-                await console.Error.WriteLineAsync(
-                    $"These tokens are valid again, even if they were revoked: {string.Join(", ", tokens)}."
-                );
+                console.Error.WriteLine($"These tokens are valid again, even if they were revoked: {string.Join(", ", tokens)}.");
             }
 
             foreach (var warning in answer.Warnings ?? [])
             {
-                await console.Error.WriteLineAsync($"Warning: {ToolConsole.Printable(warning)}");
+                console.Error.WriteLine($"Warning: {ToolConsole.Printable(warning)}");
             }
         }
         catch (NodeFailure e) when (e is { Code: DistDbException.Unreachable, MayHaveBeenExecuted: true })

@@ -86,7 +86,7 @@ internal static class BenchTool
                     parsed.GetValue(strong),
                     table.Description
                 );
-                await error.WriteLineAsync($"distdb: creating {table.Description}; it will be dropped at the end.");
+                error.WriteLine($"distdb: creating {table.Description}; it will be dropped at the end.");
                 LoadResult result;
                 try
                 {
@@ -195,10 +195,10 @@ internal static class BenchTool
                         $"{seconds:0} of {time.TotalSeconds:0} s: {rate:N0}/s, p99 "
                             + $"{latencies.Percentile(0.99).TotalMilliseconds:0.0} ms, {failed:N0} errors"
                     );
-            await error.WriteAsync($"\r\e[K{text}");
+            error.Write($"\r\e[K{text}");
         }
 
-        await error.WriteAsync("\r\e[K");
+        error.Write("\r\e[K");
         return await running;
     }
 

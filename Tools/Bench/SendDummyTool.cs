@@ -88,12 +88,12 @@ internal static class SendDummyTool
 
                 foreach (var (message, failures) in run.Failures)
                 {
-                    await parsed.InvocationConfiguration.Error.WriteLineAsync($"distdb: {failures} failed: {message}");
+                    parsed.InvocationConfiguration.Error.WriteLine($"distdb: {failures} failed: {message}");
                 }
 
                 if (settings.Json)
                 {
-                    await output.WriteLineAsync(run.ToJson());
+                    output.WriteLine(run.ToJson());
                 }
                 else
                 {

@@ -45,7 +45,7 @@ internal static class ClusterBanner
         }
         else
         {
-            output.WriteLine("There is no web console, because building it requires Node.js 20.19, 22.12 or newer, with npm.");
+            output.WriteLine("There is no web console, because building it requires Node.js 26 or newer, with npm.");
             output.WriteLine("To get it, install Node.js (https://nodejs.org/en/download), and build DistDb again.");
         }
 

@@ -78,7 +78,7 @@ internal static class InitTool
                     (_, _, 0, _) => throw WrongUsage("Name the host of each node, as in \"distdb init db0 db1 db2\""),
                     _ => Write(new ProductionFiles(nodes, ReadBackupTarget(parsed.GetValue(backupTo)!)), folder),
                 };
-                await parsed.InvocationConfiguration.Output.WriteLineAsync(nextSteps);
+                parsed.InvocationConfiguration.Output.WriteLine(nextSteps);
                 return ExitCode.Success;
             }
         );

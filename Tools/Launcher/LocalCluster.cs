@@ -282,7 +282,7 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
         stop.ThrowIfCancellationRequested();
         foreach (var node in _nodes.Where(node => node.Process.HasExited))
         {
-            await error.WriteLineAsync($"Node {node.Id} exited while the command was running. Its log is {node.Log}.");
+            error.WriteLine($"Node {node.Id} exited while the command was running. Its log is {node.Log}.");
         }
 
         return _command.ExitCode;
@@ -295,10 +295,10 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
         await foreach (var exit in Task.WhenEach(byExit.Keys).WithCancellation(stop))
         {
             var node = byExit[exit];
-            await error.WriteLineAsync(
+            error.WriteLine(
                 $"Node {node.Id} exited unexpectedly (exit code {node.Process.ExitCode}). Its log is {node.Log}. To start it again:"
             );
-            await error.WriteLineAsync($"  {ShellSyntax.Current.Run(node.Command)}");
+            error.WriteLine($"  {ShellSyntax.Current.Run(node.Command)}");
         }
     }
 

@@ -108,7 +108,7 @@ internal static class MigrateTool
                 var report = new MigrationReport(run, files, mode);
                 foreach (var line in settings.Json ? [report.ToJson()] : report.ToLines().Select(ToolConsole.Printable))
                 {
-                    await console.Output.WriteLineAsync(line);
+                    console.Output.WriteLine(line);
                 }
 
                 return report.HasProblems ? ExitCode.Failure : ExitCode.Success;

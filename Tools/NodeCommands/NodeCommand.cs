@@ -108,7 +108,7 @@ internal static class NodeCommand
         }
         catch (Exception e) when (e is SettingsException or ToolException)
         {
-            await Console.Error.WriteLineAsync(e.Message);
+            Console.Error.WriteLine(e.Message);
             return 2;
         }
     }

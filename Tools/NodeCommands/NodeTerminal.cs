@@ -38,7 +38,7 @@ internal static class NodeTerminal
                     await new ShellRunner(session, Console.Error).RunTypedAsync(text, input, cancellation);
                 }
 
-                await Console.Error.WriteLineAsync("The node keeps running; press Ctrl-C to stop it.");
+                Console.Error.WriteLine("The node keeps running; press Ctrl-C to stop it.");
             }
             catch (IOException)
             {
@@ -47,7 +47,7 @@ internal static class NodeTerminal
             }
             catch (Exception e) when (e is NodeFailure or ToolException)
             {
-                await Console.Error.WriteLineAsync($"Error: {ApiAdvice.ForTools(e)}");
+                Console.Error.WriteLine($"Error: {ApiAdvice.ForTools(e)}");
             }
         }
     }

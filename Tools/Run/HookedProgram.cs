@@ -39,7 +39,7 @@ internal static class HookedProgram
             var program = child.Value;
             var exit = program.WaitForExitAsync();
             var (known, since) = (default(string), 0L);
-            while (grace > TimeSpan.Zero && await Task.WhenAny(exit, Task.Delay(_checkInterval)) != exit)
+            while (grace > TimeSpan.Zero && !await HasEndedAsync(exit))
             {
                 var found = watch.FindProblem();
                 (known, since) = (found, found == known ? since : Stopwatch.GetTimestamp());
@@ -71,6 +71,12 @@ internal static class HookedProgram
                 Directory.Delete(folder, recursive: true);
             }
         }
+    }
+
+    private static async Task<bool> HasEndedAsync(Task exit)
+    {
+        await exit.WaitAsync(_checkInterval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return exit.IsCompleted;
     }
 
     private static void SetVariables(IDictionary<string, string?> variables, string hook, string reports)

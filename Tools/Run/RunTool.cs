@@ -94,7 +94,7 @@ internal sealed class RunTool
             switch (parsed.GetValue(_extract), words)
             {
                 case ({ Length: > 0 } folder, []):
-                    await console.Output.WriteLineAsync(HookFiles.Extract(folder, isPrivate: false));
+                    console.Output.WriteLine(HookFiles.Extract(folder, isPrivate: false));
                     return ExitCode.Success;
                 case (null, [[not '-', ..] name, .. var arguments]):
                     var path = ChildProcesses.FindProgram(name, Environment.CurrentDirectory)
@@ -191,7 +191,7 @@ internal sealed class RunTool
             }
             catch (NodeFailure e) when (e.IsRetryable && Stopwatch.GetElapsedTime(started) < settings.Timeout)
             {
-                await (isFirst ? error.WriteLineAsync($"distdb: Waiting for the cluster. {ApiAdvice.ForTools(e)}") : Task.CompletedTask);
+                (isFirst ? error : TextWriter.Null).WriteLine($"distdb: Waiting for the cluster. {ApiAdvice.ForTools(e)}");
                 await Task.Delay(_retryPause, cancellation);
             }
         }
@@ -203,7 +203,7 @@ internal sealed class RunTool
         var access = await cluster.SendAsync(node => cluster.Client.GetAsync<AccessAnswer>(node, "/access", cancellation), cancellation);
         if (access is { Token: { } name } && access.Role == TokenRoles.NameOf(TokenRole.Admin))
         {
-            await error.WriteLineAsync(
+            error.WriteLine(
                 $"distdb: Warning: the program gets the token \"{name}\" with the role admin, so it can manage the whole cluster. This "
                     + "role is needed only at the first start, to create the database. For later starts, create a token with \"distdb "
                     + "token create NAME --role schema --database DATABASE\", and pass it in DISTDB_TOKEN."

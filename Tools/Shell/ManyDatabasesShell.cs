@@ -38,7 +38,7 @@ internal sealed class ManyDatabasesShell(MatchingDatabases databases, ShellOutpu
             var failures = await PrintAsync(sql, names, cancellation);
             foreach (var same in failures.GroupBy(failure => failure.Error, failure => failure.Database))
             {
-                await errors.WriteLineAsync(ToolConsole.Printable($"distdb: {NameList.Abbreviate([.. same])}: {same.Key}"));
+                errors.WriteLine(ToolConsole.Printable($"distdb: {NameList.Abbreviate([.. same])}: {same.Key}"));
             }
 
             if (failures.Count > 0)

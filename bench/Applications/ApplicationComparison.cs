@@ -49,7 +49,7 @@ internal sealed class ApplicationComparison(
             RouteToEmbedded = placement >= Placement.Follower ? network.RouteWithSamePort : null,
         };
         await using var postgres = new PostgresPeer(folderOf("postgresql")) { Route = network.Route };
-        await Console.Error.WriteLineAsync("starting distdb and postgresql");
+        Console.Error.WriteLine("starting distdb and postgresql");
         await Task.WhenAll(distDb.StartAsync(cancellation), postgres.StartAsync(cancellation));
         Target[] targets =
         [
@@ -72,7 +72,7 @@ internal sealed class ApplicationComparison(
             select (round, application, clients, target);
         foreach (var (round, application, clients, target) in loads)
         {
-            await Console.Error.WriteLineAsync($"round {round} of {plan.Rounds}: {application.Name}, {clients} clients, {target.Name}");
+            Console.Error.WriteLine($"round {round} of {plan.Rounds}: {application.Name}, {clients} clients, {target.Name}");
             samples.Add(await new ApplicationLoad(application, target).RunAsync(clients, plan.Load, cancellation));
         }
 
@@ -99,7 +99,7 @@ internal sealed class ApplicationComparison(
         await using var session = new Session(target);
         foreach (var application in applications.SelectMany(each => each.Parts.Append(each)).Distinct())
         {
-            await Console.Error.WriteLineAsync($"loading and warm-up: {application.Name}, {target.Name}");
+            Console.Error.WriteLine($"loading and warm-up: {application.Name}, {target.Name}");
             await application.PrepareAsync(session);
             if (plan.Practice > TimeSpan.Zero)
             {

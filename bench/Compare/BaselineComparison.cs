@@ -22,14 +22,14 @@ internal sealed class BaselineComparison(string executable, ComparisonPlan plan)
     {
         await using var current = new DistDbPeer(folderOf("distdb"));
         await using var baseline = new DistDbPeer(folderOf("baseline")) { Executable = executable };
-        await Console.Error.WriteLineAsync("starting distdb and the baseline");
+        Console.Error.WriteLine("starting distdb and the baseline");
         await Task.WhenAll(current.StartAsync(cancellation), baseline.StartAsync(cancellation));
         (string Name, Peer Peer)[] builds = [("distdb", current), ("baseline", baseline)];
         if (plan.Practice > TimeSpan.Zero)
         {
             foreach (var (job, build) in _jobs.SelectMany(_ => builds, (job, build) => (job, build)))
             {
-                await Console.Error.WriteLineAsync($"warm-up: {Comparison.NameOf(job)}, {build.Name}");
+                Console.Error.WriteLine($"warm-up: {Comparison.NameOf(job)}, {build.Name}");
                 await build.Peer.RunAsync(job, false, plan.Clients.Max(), new(TimeSpan.Zero, plan.Practice), cancellation);
             }
         }
@@ -44,7 +44,7 @@ internal sealed class BaselineComparison(string executable, ComparisonPlan plan)
         List<ApplicationSample> samples = [];
         foreach (var (round, job, clients, name, peer) in loads)
         {
-            await Console.Error.WriteLineAsync($"round {round} of {plan.Rounds}: {Comparison.NameOf(job)}, {clients} clients, {name}");
+            Console.Error.WriteLine($"round {round} of {plan.Rounds}: {Comparison.NameOf(job)}, {clients} clients, {name}");
             var busy = ProcessorLoad.MeasureAsync(peer, plan.Load, cancellation);
             var sample = await peer.RunAsync(job, false, clients, plan.Load, cancellation);
             cancellation.ThrowIfCancellationRequested();

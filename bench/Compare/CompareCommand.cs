@@ -234,7 +234,7 @@ internal static class CompareCommand
         {
             foreach (var peer in others.Prepend(distDb))
             {
-                await Console.Error.WriteLineAsync($"starting {peer.Name}").ConfigureAwait(false);
+                Console.Error.WriteLine($"starting {peer.Name}");
                 await peer.StartAsync(cancellation).ConfigureAwait(false);
             }
 

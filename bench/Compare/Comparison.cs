@@ -71,7 +71,7 @@ internal sealed class Comparison(DistDbPeer distDb, IReadOnlyList<Peer> others, 
         await PractiseAsync(cancellation).ConfigureAwait(false);
         for (var round = 1; round <= plan.Rounds; round++)
         {
-            await progress.WriteLineAsync($"round {round} of {plan.Rounds}").ConfigureAwait(false);
+            progress.WriteLine($"round {round} of {plan.Rounds}");
             await RunRoundAsync(cancellation).ConfigureAwait(false);
         }
 
@@ -139,7 +139,7 @@ internal sealed class Comparison(DistDbPeer distDb, IReadOnlyList<Peer> others, 
         var load = new LoadTime(TimeSpan.Zero, plan.Practice);
         foreach (var peer in others.Prepend(distDb))
         {
-            await progress.WriteLineAsync($"warm-up: {peer.Name}").ConfigureAwait(false);
+            progress.WriteLine($"warm-up: {peer.Name}");
             foreach (var job in Enum.GetValues<Job>().Where(job => peer.Describe(job) is not null))
             {
                 await peer.RunAsync(job, false, PracticeClients, load, cancellation).ConfigureAwait(false);
@@ -226,7 +226,7 @@ internal sealed class Comparison(DistDbPeer distDb, IReadOnlyList<Peer> others, 
         var times = new List<TimeSpan>();
         for (var i = 0; i < plan.FailOvers; i++)
         {
-            await progress.WriteLineAsync($"{peer.Name}: {signal} to the leader, {i + 1} of {plan.FailOvers}").ConfigureAwait(false);
+            progress.WriteLine($"{peer.Name}: {signal} to the leader, {i + 1} of {plan.FailOvers}");
             times.Add(await peer.FailOverAsync(signal, cancellation));
         }
 

@@ -32,7 +32,7 @@ internal sealed class CostComparison(IReadOnlyList<CostCase> cases, int rounds, 
             new(current.Name, current, folderOf(current.Name), cancellation),
             new(otherName, other, folderOf(otherName), cancellation),
         ];
-        await Console.Error.WriteLineAsync("creating the tenants");
+        Console.Error.WriteLine("creating the tenants");
         await Task.WhenAll(systems.Select(system => system.StartAsync()));
 
         var table = new ToolTable("case", "measure", current.Name, otherName, "ratio");
@@ -48,7 +48,7 @@ internal sealed class CostComparison(IReadOnlyList<CostCase> cases, int rounds, 
             {
                 // Neither may always run in the aftermath of the other.
                 var i = (turn + (turn / 2)) % 2;
-                await Console.Error.WriteLineAsync($"round {(turn / 2) + 1} of {rounds}: {one.Name}, {systems[i].Name}");
+                Console.Error.WriteLine($"round {(turn / 2) + 1} of {rounds}: {one.Name}, {systems[i].Name}");
                 samples[i].Add(await MeasureAsync(one, systems[i]));
             }
 

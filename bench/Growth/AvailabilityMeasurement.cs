@@ -88,12 +88,13 @@ internal sealed class AvailabilityMeasurement : IAsyncDisposable
     private static async Task<long> PeakAsync(Task task, Func<long> sample)
     {
         var peak = sample();
-        while (await Task.WhenAny(task, Task.Delay(_sampleInterval)).ConfigureAwait(false) != task)
+        do
         {
+            await task.WaitAsync(_sampleInterval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             peak = Math.Max(peak, sample());
-        }
+        } while (!task.IsCompleted);
 
-        return Math.Max(peak, sample());
+        return peak;
     }
 
     private async Task RunCasesAsync(Func<Task> fill, CancellationToken cancellation)
@@ -104,7 +105,7 @@ internal sealed class AvailabilityMeasurement : IAsyncDisposable
             await RunCaseAsync("crash, empty", CrashAsync, cancellation).ConfigureAwait(false);
         }
 
-        await _progress.WriteLineAsync($"{_size}: filling").ConfigureAwait(false);
+        _progress.WriteLine($"{_size}: filling");
         await fill().ConfigureAwait(false);
         foreach (var chosen in _plan.Cases.Where(c => c != AvailabilityCase.Import).Order())
         {
@@ -147,7 +148,7 @@ internal sealed class AvailabilityMeasurement : IAsyncDisposable
         }
 
         _results.Add(_size, name, result);
-        await _progress.WriteLineAsync($"{_size}: {name}: {result}").ConfigureAwait(false);
+        _progress.WriteLine($"{_size}: {name}: {result}");
     }
 
     /// <summary>Repeats an idempotent request while the cluster is unavailable.</summary>

@@ -51,7 +51,7 @@ internal sealed class GrowthMeasurement(string folder, GrowthPlan plan, TextWrit
         }
 
         var own = Directory.CreateDirectory(Path.Combine(folder, unit));
-        await progress.WriteLineAsync($"{unit}: warm-up").ConfigureAwait(false);
+        progress.WriteLine($"{unit}: warm-up");
         var peer = new DistDbPeer(own.FullName, nodes);
         await using (peer.ConfigureAwait(false))
         {
@@ -69,7 +69,7 @@ internal sealed class GrowthMeasurement(string folder, GrowthPlan plan, TextWrit
             foreach (var size in sizes)
             {
                 var name = size.ToString("N0", CultureInfo.InvariantCulture) + " " + unit;
-                await progress.WriteLineAsync(name).ConfigureAwait(false);
+                progress.WriteLine(name);
                 await grow(new(name, peer, alone, plan.Load, loads), before, size, cancellation).ConfigureAwait(false);
                 var (memory, files) = (peer.MemoryBytes / nodes, peer.FilesOf(0));
                 states.Add(new(name, memory, files, await peer.RestartFollowerAsync(cancellation).ConfigureAwait(false)));

@@ -103,7 +103,7 @@ internal static class LanesCommand
             table.Add([.. row]);
 
             // The whole run takes many minutes.
-            await Console.Error.WriteLineAsync(string.Join("  ", row)).ConfigureAwait(false);
+            Console.Error.WriteLine(string.Join("  ", row));
 
             async Task<double> LongestAsync(Func<Task> send)
             {

@@ -26,7 +26,7 @@ internal sealed class ProviderComparison(IReadOnlyList<ProviderCase> cases, Comp
     {
         await using var distDb = new DistDbPeer(folderOf("distdb"));
         await using var postgres = new PostgresPeer(folderOf("postgresql"));
-        await Console.Error.WriteLineAsync("starting distdb and postgresql");
+        Console.Error.WriteLine("starting distdb and postgresql");
         await Task.WhenAll(distDb.StartAsync(cancellation), postgres.StartAsync(cancellation));
         await using var node = cases.Any(one => one.IsEmbedded) ? await DistDbNode.StartTemporaryAsync(null, cancellation) : null;
 
@@ -99,7 +99,7 @@ internal sealed class ProviderComparison(IReadOnlyList<ProviderCase> cases, Comp
     {
         public async Task<ApplicationSample> RunAsync(string phase, LoadTime time, CancellationToken cancellation)
         {
-            await Console.Error.WriteLineAsync($"{phase}: {Application.Name}, {Callers} clients, {Target.Name}");
+            Console.Error.WriteLine($"{phase}: {Application.Name}, {Callers} clients, {Target.Name}");
             var load = new ApplicationLoad(Application, Target) { ConnectsForEachRun = true };
             return await load.RunAsync(Callers, time, cancellation);
         }

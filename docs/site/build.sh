@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the documentation's site into artifacts/site, and fails on a broken link. Requires the .NET SDK 10, and Node.js 20.19 or newer.
+# Builds the documentation's site into artifacts/site, and fails on a broken link. Requires the .NET SDK 11, and Node.js 26 or newer.
 # Usage: docs/site/build.sh [--serve]
 set -euo pipefail
 [[ $# == 0 || $* == --serve ]] || { sed -n '2,3s/^# //p' "$0" >&2; exit 2; }

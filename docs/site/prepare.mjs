@@ -69,7 +69,7 @@ function writeCommand(words) {
   const name = ['distdb', ...words].join(' ');
   // Variables and a file .env would change the defaults that the help shows.
   const env = Object.fromEntries(Object.entries(process.env).filter(([variable]) => !variable.startsWith('DISTDB_')));
-  const program = join(process.cwd(), 'bin/Debug/net10.0/distdb.dll');
+  const program = join(process.cwd(), 'bin/Debug/net11.0/distdb.dll');
   const help = execFileSync('dotnet', [program, ...words, '--help'], { cwd: output, env, encoding: 'utf8' });
   const introduction = [];
   const tables = [];

@@ -7,7 +7,7 @@ dotnet build -c Release --nologo -v quiet
 trap 'kill $(jobs -p) 2>/dev/null; wait' EXIT
 trap exit INT TERM
 for id in 0 1 2; do
-  dotnet bin/Release/net10.0/todo.dll "$id" &
+  dotnet bin/Release/net11.0/todo.dll "$id" &
 done
 port=${TODO_PORT:-5000}
 echo "Open http://localhost:$port, :$((port + 1)) and :$((port + 2))."

@@ -135,8 +135,8 @@ public sealed class LockContentionTests
                 })
         );
 
-        counts[..3].Min().Should().BeGreaterThan(counts[..3].Max() / 2);
-        counts[3].Should().BeGreaterThan(counts[..3].Min() / 8);
+        counts.Take(3).Min().Should().BeGreaterThan(counts.Take(3).Max() / 2);
+        counts[3].Should().BeGreaterThan(counts.Take(3).Min() / 8);
     }
 
     [ScenarioTheory]

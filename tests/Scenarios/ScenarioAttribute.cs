@@ -72,7 +72,10 @@ public sealed class ScenarioTestCase : XunitTestCase, ISelfExecutingXunitTestCas
         IMessageBus messageBus,
         object?[] constructorArguments,
         ExceptionAggregator aggregator,
-        CancellationTokenSource cancellationTokenSource
+        CancellationTokenSource cancellationTokenSource,
+        ParallelMode parallelMode,
+        ExecutionScheduler scheduler,
+        FixtureMappingManager methodFixtureMappings
     )
     {
         // Some runners leave the rows of a theory until it runs.
@@ -87,35 +90,50 @@ public sealed class ScenarioTestCase : XunitTestCase, ISelfExecutingXunitTestCas
             messageBus,
             aggregator,
             cancellationTokenSource,
+            parallelMode,
+            scheduler,
             TestCaseDisplayName,
             SkipReason,
             explicitOption,
-            constructorArguments
+            constructorArguments,
+            methodFixtureMappings
         );
     }
 
     private sealed class CaseRunner : XunitTestCaseRunner
     {
-        protected override ValueTask<RunSummary> RunTest(XunitTestCaseRunnerContext ctxt, IXunitTest test) =>
-            new TestRunner().Run(
-                test,
-                ctxt.MessageBus,
-                ctxt.ConstructorArguments,
-                ctxt.ExplicitOption,
-                ctxt.Aggregator.Clone(),
-                ctxt.CancellationTokenSource,
-                ctxt.BeforeAfterTestAttributes
-            );
+        protected override async ValueTask<RunSummary> RunTest(XunitTestCaseRunnerContext ctxt, IXunitTest test)
+        {
+            await using var context = new ScenarioContext(ctxt, test);
+            await context.InitializeAsync();
+            return await new TestRunner().RunAsync(context);
+        }
     }
 
     private sealed class TestRunner : XunitTestRunner
     {
-        protected override object? InvokeTestMethod(XunitTestRunnerContext ctxt, object? testClassInstance) =>
-            EventLoop.RunAsync(TestSize.Seed, async () =>
+        public ValueTask<RunSummary> RunAsync(ScenarioContext context) => Run(context);
+    }
+
+    private sealed class ScenarioContext(XunitTestCaseRunnerContext parent, IXunitTest test)
+        : XunitTestRunnerContext(
+            test,
+            parent.ExplicitOption,
+            parent.MessageBus,
+            parent.Aggregator.Clone(),
+            parent.CancellationTokenSource,
+            parent.ParallelMode,
+            parent.Scheduler,
+            parent.BeforeAfterTestAttributes,
+            parent.ConstructorArguments,
+            parent.CaseFixtureMappings
+        )
+    {
+        protected override object? InvokeTestMethod(object? testClassInstance) => EventLoop.RunAsync(TestSize.Seed, async () =>
             {
                 var setting = testClassInstance as IScenarioSetting;
                 await using var cluster = setting is null ? null : await setting.StartAsync();
-                await (Task)base.InvokeTestMethod(ctxt, testClassInstance)!;
+                await (Task)base.InvokeTestMethod(testClassInstance)!;
                 await (cluster?.CheckAsync() ?? Task.CompletedTask);
             });
     }

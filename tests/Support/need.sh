@@ -28,7 +28,7 @@ has() { # program...
 }
 
 has_npm() {
-  has node npm && node -e 'const [a, b] = process.versions.node.split("."); process.exit(a > 20 || (a == 20 && b >= 19) ? 0 : 1)'
+  has node npm && node -e 'process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)'
 }
 
 # Installs the packages of missing programs if INSTALL_PACKAGES is set, as root or with sudo if that needs no password. Otherwise prints the
@@ -83,7 +83,7 @@ need_conda_packages() { # folder-name package...
 }
 
 need_npm() {
-  has_npm || cannot_run "$0 requires npm with Node.js 20.19 or newer."
+  has_npm || cannot_run "$0 requires npm with Node.js 26 or newer."
 }
 
 # Installs the npm packages of a folder, unless they are up to date. npm writes its own lock file last.

@@ -108,7 +108,7 @@ internal static class ConsoleEndpoints
         GET  /openapi/v1.json   API description
 
         {{(ConsoleFiles.Index is null
-            ? "This build does not include the web console, because npm was missing: install Node.js 20.19, 22.12 or newer and build again."
+            ? "This build does not include the web console, because npm was missing: install Node.js 26 or newer and build again."
             : "Browsers get the web console at this address.")}}
         {{(context.Features.Get<ClientAccess>() is null
             ? "This cluster requires a token: send the header \"Authorization: Bearer <token>\"."

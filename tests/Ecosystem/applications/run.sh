@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs unchanged applications for SQLite on a file, and with two instances on three nodes whose leader is killed (run.mjs).
-# Requires npm with Node.js 20.19 or newer.
+# Requires npm with Node.js 26 or newer.
 # Usage: tests/run.sh applications [smtp4dev | identity | dotnet8 | umbraco | hangfire | wolverine | cache | payload]...
 set -euo pipefail
 . "$(dirname "$0")/../../Support/need.sh"
@@ -25,7 +25,7 @@ for name in "$@"; do
     *) dotnet build "$name" --nologo -v quiet -clp:ErrorsOnly ;;
   esac
 
-  node run.mjs "$name" "${NATIVE_DISTDB:-$PWD/../../../bin/Debug/net10.0/distdb}" "$work/$name" "$(free_port)" ||
+  node run.mjs "$name" "${NATIVE_DISTDB:-$PWD/../../../bin/Debug/net11.0/distdb}" "$work/$name" "$(free_port)" ||
     { echo "The logs are in $work/$name." >&2; exit 1; }
 done
 rm -rf "$work"

@@ -10,7 +10,7 @@ import { join } from 'node:path'
 /** The native build in NATIVE_DISTDB, or else the regular one. */
 const program = process.env.NATIVE_DISTDB
   ? [process.env.NATIVE_DISTDB]
-  : ['dotnet', join(import.meta.dirname, '../../../bin/Debug/net10.0/distdb.dll')]
+  : ['dotnet', join(import.meta.dirname, '../../../bin/Debug/net11.0/distdb.dll')]
 
 /** A cluster of real processes on free ports, with a temporary data folder. */
 export class Cluster {

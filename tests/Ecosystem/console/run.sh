@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests the web console in Chromium, with clusters that it starts on free ports. Requires npm with Node.js 20.19 or newer, and Chromium.
+# Tests the web console in Chromium, with clusters that it starts on free ports. Requires npm with Node.js 26 or newer, and Chromium.
 # Arguments are those of `playwright test`, for example specs/cluster.spec.ts.
 set -euo pipefail
 . "$(dirname "$0")/../../Support/need.sh"

@@ -97,7 +97,7 @@ import_base_images() {
   cp -r "$(dirname "$(readlink -f "$(command -v dotnet)")")" "$work/build/dotnet"
   cp -r "$(dirname "$(readlink -f "$(command -v npm)")")/.." "$work/build/npm"
   cp "$node" /etc/ssl/certs/ca-certificates.crt "$work/build"
-  docker build --network host -t node:22-bookworm -f - "$work/build" <<'DOCKERFILE'
+  docker build --network host -t node:26-bookworm -f - "$work/build" <<'DOCKERFILE'
 FROM debian:12-slim
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates gcc libc6-dev zlib1g-dev libicu72
 COPY dotnet /usr/share/dotnet
@@ -112,7 +112,7 @@ DOCKERFILE
 # Builds the image from the files that a clone has. This needs the machine's network, in which the daemon changes nothing.
 build_image() {
   start_docker --data-root "$cache/docker" --bridge=none --iptables=false --ip-forward=false --ip-masq=false
-  docker image inspect node:22-bookworm >/dev/null 2>&1 || import_base_images >"$work/base.log"
+  docker image inspect node:26-bookworm >/dev/null 2>&1 || import_base_images >"$work/base.log"
   mkdir "$work/clone"
   git ls-files -z --cached --others --exclude-standard | tar --null --ignore-failed-read -T - -c | tar -C "$work/clone" -x
   (cd "$work/clone" && docker build --network host -f packaging/Dockerfile -t distdb . >"$work/build.log")

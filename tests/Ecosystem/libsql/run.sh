@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Tests libSQL's clients, the migrations of tools that use them, and a SQLite extension, with a cluster of three nodes.
-# Requires npm with Node.js 20.19 or newer.
+# Requires npm with Node.js 26 or newer.
 # Usage: tests/run.sh libsql [concurrency [TEXT]]
 #   concurrency   only compare the concurrent programs with a file, or those whose names contain the text
 set -euo pipefail

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks the HTTP API with public tools: a linter for the OpenAPI document, and with a cluster of three nodes, a generated client, the
-# Postman collection, and Prometheus's check of the metrics. Requires npm with Node.js 20.19 or newer, and promtool (on Debian the package
+# Postman collection, and Prometheus's check of the metrics. Requires npm with Node.js 26 or newer, and promtool (on Debian the package
 # prometheus).
 set -euo pipefail
 . "$(dirname "$0")/../../Support/free-port.sh"

@@ -1,14 +1,11 @@
 #!/usr/bin/env bash
 # Tests Prisma, MikroORM and Drizzle 1.0 with a cluster of three nodes. They are too large for the suite "libsql", which CI runs.
-# Requires npm with Node.js 22.17 or newer, or micromamba, which then installs it.
+# Requires npm with Node.js 26 or newer.
 set -euo pipefail
 . "$(dirname "$0")/../../Support/need.sh"
 . "$(dirname "$0")/../../Support/free-port.sh"
 cd "$(dirname "$0")"
 
-if ! node -e 'const [a, b] = process.versions.node.split("."); process.exit(a > 22 || (a == 22 && b >= 17) ? 0 : 1)'; then
-  need_conda_packages distdb-node 'nodejs>=22.17,<23'
-fi
 need_npm_packages .
 
 # The generator does not use the schema engine, but would download it. It would also report to its makers.

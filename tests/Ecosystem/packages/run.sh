@@ -299,7 +299,7 @@ step "installing the .NET tool"
 dotnet tool install distdb --tool-path "$work/tool" --source "$PWD/artifacts/packages" --version "$version" >"$work/tool.log" ||
   { cat "$work/tool.log" >&2; fail "the installation failed."; }
 "$work/tool/distdb" --version | grep -q "^distdb $version\$" || fail "the installed tool has another version."
-check_libraries "$work/tool/.store/distdb/$version/distdb/$version/tools/net10.0/any"
+check_libraries "$work/tool/.store/distdb/$version/distdb/$version/tools/net11.0/any"
 
 step "starting a cluster with one command, with the native executable and with the tool"
 for program in "$file" "$work/tool/distdb"; do
@@ -317,7 +317,7 @@ cat >"$work/program/program.csproj" <<PROJECT
 <Project Sdk="Microsoft.NET.Sdk">
   <PropertyGroup>
     <OutputType>Exe</OutputType>
-    <TargetFramework>net10.0</TargetFramework>
+    <TargetFramework>net11.0</TargetFramework>
     <ImplicitUsings>enable</ImplicitUsings>
   </PropertyGroup>
   <ItemGroup><PackageReference Include="DistDb.Data" Version="$version" /></ItemGroup>
@@ -347,7 +347,7 @@ mkdir "$work/application"
 cat >"$work/application/application.csproj" <<PROJECT
 <Project Sdk="Microsoft.NET.Sdk.Web">
   <PropertyGroup>
-    <TargetFramework>net10.0</TargetFramework>
+    <TargetFramework>net11.0</TargetFramework>
     <ImplicitUsings>enable</ImplicitUsings>
     <RestoreAdditionalProjectSources>$PWD/artifacts/packages</RestoreAdditionalProjectSources>
     <RestorePackagesPath>$work/nuget</RestorePackagesPath>
@@ -390,5 +390,5 @@ port=$(free_port)
 dotnet run --project "$work/application" -- "http://127.0.0.1:$((port + 1))" "http://127.0.0.1:$port" "$work/embedded" >"$work/out" 2>&1 ||
   { cat "$work/out" >&2; fail "the application failed."; }
 grep -q "^1 note" "$work/out" || fail "the application printed $(cat "$work/out")."
-check_libraries "$work/application/bin/Debug/net10.0"
+check_libraries "$work/application/bin/Debug/net11.0"
 echo "All packages passed."

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests backups and the log archive with real object stores and a cluster of two nodes: MinIO with the policy of docs/backup.md, s3rver,
 # which has neither conditional writes nor checksums, and moto. It uses the native executable, in which the AWS SDK can lack classes, and
-# also runs the tests of roles with it. Requires jq, gcc, npm with Node.js 20.19 or newer, and micromamba, which installs MinIO and moto.
+# also runs the tests of roles with it. Requires jq, gcc, npm with Node.js 26 or newer, and micromamba, which installs MinIO and moto.
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 . tests/Support/free-port.sh

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests samples/todo in Chromium, on free ports. Requires npm with Node.js 20.19 or newer, and Chromium.
+# Tests samples/todo in Chromium, on free ports. Requires npm with Node.js 26 or newer, and Chromium.
 set -euo pipefail
 . "$(dirname "$0")/../../../Support/need.sh"
 . "$(dirname "$0")/../../../Support/free-port.sh"

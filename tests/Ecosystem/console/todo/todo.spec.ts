@@ -4,7 +4,7 @@ import { closeSync, mkdirSync, openSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, type Page, test } from '@playwright/test'
 
-const program = fileURLToPath(new URL('../../../../samples/todo/bin/Debug/net10.0/todo.dll', import.meta.url))
+const program = fileURLToPath(new URL('../../../../samples/todo/bin/Debug/net11.0/todo.dll', import.meta.url))
 const ids = [0, 1, 2]
 const running = new Map<number, ChildProcess>()
 

@@ -64,7 +64,7 @@ test_tenants() {
   tool one shell -c "CREATE DATABASE shop" >/dev/null
   tool one migrate "$first" --databases 'shop*' >/dev/null
   ConnectionStrings__Shops="Servers=http://$(address_of one):8080;Trusted Servers=$target;Token=$(token_of tenants)" \
-    serve dotnet samples/tenants/bin/Debug/net10.0/tenants.dll --urls "${shops%/shops}"
+    serve dotnet samples/tenants/bin/Debug/net11.0/tenants.dll --urls "${shops%/shops}"
   sample=$!
   wait_until curl -s "$shops"
   for ((shop = 1; shop <= shop_count; shop++)); do

@@ -80,7 +80,7 @@ public sealed class TcpProxyTests : IAsyncLifetime, IDisposable
         var asking = SendAsync(client, 1);
         using var second = await ConnectAsync();
         var askingToo = SendAsync(second, 1);
-        (await Task.WhenAny(asking, askingToo, Task.Delay(200))).Should().NotBe(asking).And.NotBe(askingToo);
+        await FluentActions.Awaiting(() => Task.WhenAny(asking, askingToo)).Should().NotCompleteWithinAsync(TimeSpan.FromMilliseconds(200));
         stall.Dispose();
         (await asking).Should().Be(1);
         (await askingToo).Should().Be(1);

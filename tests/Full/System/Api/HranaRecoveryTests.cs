@@ -657,7 +657,7 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
         var stream = await OpenAsync("cursor");
         var cursor = await stream.Node.PostAsync("/db/cursor/v3/cursor", """{"batch":{"steps":[{"stmt":{"sql":"BEGIN"}}]}}""");
         cursor.Text.Should().Contain("step_end", "a new stream finds the database that another node has just created");
-        var baton = JsonDocument.Parse(cursor.Text.Split('\n')[0]).RootElement.GetProperty("baton").GetString();
+        var baton = JsonElement.Parse(cursor.Text.Split('\n')[0]).GetProperty("baton").GetString();
         stream.Baton = baton;
         await stream.SendAsync(new { type = "close" });
 

@@ -83,7 +83,7 @@ public sealed class HranaTests(ApiCluster api) : IClassFixture<ApiCluster>
         (await api.Cluster.Master.ExecAsync("CREATE TABLE IF NOT EXISTS locking(id INTEGER PRIMARY KEY)")).IsOk.Should().BeTrue();
         const string Insert = "INSERT INTO locking DEFAULT VALUES RETURNING id";
         var begun = await SendAsync(1, $"{address}/v2/pipeline", Pipeline(null, begin, Insert));
-        var baton = JsonDocument.Parse(begun.Text).RootElement.GetProperty("baton").GetString();
+        var baton = JsonElement.Parse(begun.Text).GetProperty("baton").GetString();
 
         var write = new
         {
@@ -294,7 +294,7 @@ public sealed class HranaTests(ApiCluster api) : IClassFixture<ApiCluster>
             .TrimEnd()
             .Split('\n')
             .Skip(1)
-            .Select(l => JsonDocument.Parse(l).RootElement.GetProperty("type").GetString())
+            .Select(l => JsonElement.Parse(l).GetProperty("type").GetString())
             .Should()
             .Equal("step_begin", "row", "row", "step_end", "step_error");
     }
@@ -450,7 +450,7 @@ public sealed class HranaTests(ApiCluster api) : IClassFixture<ApiCluster>
     [Fact]
     public async Task Interactive_transactions_work_on_every_node()
     {
-        var begun = JsonDocument.Parse((await SendAsync(1, "/transactions", """{"mode":"immediate"}""")).Text).RootElement;
+        var begun = JsonElement.Parse((await SendAsync(1, "/transactions", """{"mode":"immediate"}""")).Text);
         var path = $"/transactions/{begun.GetProperty("id").GetString()}";
         var (status, _, text) = await SendAsync(
             2,
@@ -493,9 +493,9 @@ public sealed class HranaTests(ApiCluster api) : IClassFixture<ApiCluster>
         (await SendAsync(1, "/transactions", """{"mode":"read_only","foreign_keys":false}""")).Status.Should().Be(400);
         var elsewhere = await SendAsync(1, "/transactions", """{"schema":true}""");
         elsewhere.Status.Should().Be(403);
-        JsonDocument
+        JsonElement
             .Parse(elsewhere.Text)
-            .RootElement.GetProperty("master")
+            .GetProperty("master")
             .GetString()
             .Should()
             .Be(api.Cluster.Master.Address.GetLeftPart(UriPartial.Authority));
@@ -513,7 +513,7 @@ public sealed class HranaTests(ApiCluster api) : IClassFixture<ApiCluster>
         var (status, type, text) = await SendAsync(node, "/v2/pipeline", body);
         status.Should().Be(200, text);
         type.Should().Be("application/json");
-        return JsonDocument.Parse(text).RootElement;
+        return JsonElement.Parse(text);
     }
 
     private async Task<(int Status, string Type, string Text)> SendAsync(int node, string path, string body)

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Net;
-using System.Net.Http.Json;
 using System.Net.Sockets;
 using System.Text.Json;
 using DistDb.Node.Tls;
@@ -406,7 +405,7 @@ public sealed class ClusterToolTests : IDisposable
         using var response = await http.PostAsJsonAsync(new Uri($"{url}/query"), body);
         var answer = await response.Content.ReadAsStringAsync();
         response.StatusCode.Should().Be(HttpStatusCode.OK, answer);
-        return JsonDocument.Parse(answer).RootElement;
+        return JsonElement.Parse(answer);
     }
 
     private string UrlOf(int id) => $"http://127.0.0.1:{_port + id}";

@@ -37,7 +37,7 @@ public sealed class LongTransactionTests(SharedCluster shared) : IClassFixture<S
         await Wait.UntilAsync("the writer has the write lock", () =>
         {
             GC.Collect();
-            return Task.WhenAny(waiting, Task.Delay(1000)).ContinueWith(_ => waiting.IsCompleted, TaskScheduler.Default);
+            return waiting.WaitAsync(TimeSpan.FromSeconds(1)).ContinueWith(_ => waiting.IsCompleted, TaskScheduler.Default);
         });
 
         await waiting;
