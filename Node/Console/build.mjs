@@ -4,12 +4,12 @@ import { createHash } from 'node:crypto'
 import { execFile } from 'node:child_process'
 import { closeSync, existsSync, openSync, readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
 import { promisify } from 'node:util'
 
-const [major, minor] = process.versions.node.split('.').map(Number)
-// In other versions, npm silently omits the bundler's native part, and the whole build would fail.
-if (!(major > 22 || (major === 22 && minor >= 12) || (major === 20 && minor >= 19))) {
-  console.log(`Skipping the web console: building it requires Node.js 20.19, 22.12 or newer, but this is ${process.versions.node}.`)
+// With an older version, npm may silently omit the bundler's native part, and the whole build would fail.
+if (parseInt(process.versions.node, 10) < 26) {
+  console.log(`Skipping the web console: building it requires Node.js 26 or newer, but this is ${process.versions.node}.`)
   process.exit(3)
 }
 
@@ -66,7 +66,7 @@ async function takeLock() {
     if (owner && !isRunning(owner)) {
       rmSync(lock, { force: true })
     } else {
-      await new Promise(done => setTimeout(done, 200))
+      await setTimeout(200)
     }
   }
 }

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { splitStatements, statementAt } from '../src/components/statements'
 import { fieldsOf, valuesFor } from '../src/pages/sql/parameters'

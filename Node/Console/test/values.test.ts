@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { parseJson, toJson } from '../src/api/json'
 import type { SqlValue } from '../src/api/types'

@@ -50,8 +50,7 @@ test('libsql-stateless-easy accepts an address with or without its last slash', 
 
 test('TinyBase loads the changes of another instance', { timeout: 120_000 }, async () => {
   const urls = await createDatabase('tinybase');
-  const failure = {};
-  const failed = new Promise((_, reject) => (failure.reject = reject));
+  const failure = Promise.withResolvers();
   const options = { mode: 'json', autoLoadIntervalSeconds: 0.05 };
   const open = url => createLibSqlPersister(createStore(), createClient({ url }), options, undefined, failure.reject);
   const [writer, reader] = urls.slice(0, 2).map(open);
@@ -67,7 +66,7 @@ test('TinyBase loads the changes of another instance', { timeout: 120_000 }, asy
     }
   }
 
-  await Promise.race([changePrices(), failed]).finally(() => reader.destroy());
+  await Promise.race([changePrices(), failure.promise]).finally(() => reader.destroy());
 });
 
 const columns = { id: { type: Number, primary: true, generated: true }, name: { type: String } };
