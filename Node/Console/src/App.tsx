@@ -24,6 +24,7 @@ import { HeaderTools } from './shell/HeaderTools'
 import { HealthSummary } from './shell/HealthSummary'
 import { ConnectionNotice } from './shell/ConnectionNotice'
 import { FreshnessNotice } from './shell/FreshnessNotice'
+import { NewNodeNotice } from './shell/NewNodeNotice'
 import { NewTokenNotice } from './shell/NewTokenNotice'
 import { Logo } from './shell/Logo'
 import { useConnectionState } from './state/cluster'
@@ -126,6 +127,7 @@ export function App() {
       <AppShell.Main id="main" tabIndex={-1} className="main">
         <ConnectionNotice />
         <FreshnessNotice />
+        <NewNodeNotice />
         <NewTokenNotice />
         <BackupNotice />
         <DropZone />

@@ -33,7 +33,7 @@ export class Cluster {
    */
   static async start(size = 3, environment: Record<string, string> = {}, hasTls = false): Promise<Cluster> {
     const folder = mkdtempSync(join(tmpdir(), 'distdb-console-'))
-    const cluster = new Cluster(await freePorts(size), size, folder, environment, hasTls ? makeTls(folder) : null)
+    const cluster = new Cluster(await freePorts(size + 1), size, folder, environment, hasTls ? makeTls(folder) : null)
     for (let id = 0; id < size; id++) {
       cluster.startNode(id)
     }
@@ -50,12 +50,14 @@ export class Cluster {
     return `${this.tls ? 'https' : 'http'}://127.0.0.1:${this.basePort + id}`
   }
 
+  /** Starts a node. The id after those of the first nodes has a free port too, and adds a node to the cluster. */
   startNode(id: number): void {
     const log = openSync(this.#log(id), 'a')
     const role = id === 0 ? ['master'] : ['node', String(id)]
     const place = ['--base-port', String(this.basePort), '--data', join(this.folder, 'data')]
+    const joining = id < this.size ? [] : ['--join', this.url(0)]
     const [file = '', ...first] = program
-    this.#nodes[id] = spawn(file, [...first, ...role, String(this.size - 1), ...place, ...(this.tls?.options ?? [])], {
+    this.#nodes[id] = spawn(file, [...first, ...role, String(this.size - 1), ...place, ...joining, ...(this.tls?.options ?? [])], {
       stdio: ['ignore', log, log],
       env: { ...process.env, ...this.environment },
     })

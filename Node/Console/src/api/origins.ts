@@ -1,4 +1,4 @@
-import { isAllowed } from './policy'
+import { fitsPolicy, isAllowed } from './policy'
 
 /** True if the page was opened at one of these addresses, and not through a tunnel or proxy. Nodes refuse requests from any other page. */
 export function isPageAt(origins: readonly string[]): boolean {
@@ -19,8 +19,12 @@ export function explainBlocked(origin: string, origins: readonly string[]): stri
     )
   }
 
+  if (!fitsPolicy(origin)) {
+    return `A content security policy cannot allow an IPv6 address. Open the console at ${origin}, or give the nodes host names.`
+  }
+
   if (!isAllowed(origin)) {
-    return 'That node has joined after this page was loaded, and the page may only connect to the nodes that it knew then. Reload the page.'
+    return 'This page may only connect to the addresses that the cluster had when it was loaded. Reload the page.'
   }
 
   return origin.startsWith('https:')

@@ -1,8 +1,13 @@
 let allowed: readonly string[] | null = null
 
-/** False for a node that has joined since the page was loaded. Browsers do not let a page relax its policy. */
+/** False for a node that has joined or moved since the page was loaded. Browsers do not let a page relax its policy. */
 export function isAllowed(origin: string): boolean {
   return allowed?.includes(origin) ?? true
+}
+
+/** False for an IPv6 address. The syntax of policies does not support those, and browsers log an error for them. */
+export function fitsPolicy(origin: string): boolean {
+  return !origin.includes('[')
 }
 
 /**
@@ -13,7 +18,6 @@ export function limitConnections(origins: string[]): void {
   allowed = origins
   const policy = document.createElement('meta')
   policy.httpEquiv = 'Content-Security-Policy'
-  // The syntax of policies does not support IPv6 addresses, and browsers log an error for them.
-  policy.content = ["connect-src 'self'", ...origins.filter(origin => !origin.includes('['))].join(' ')
+  policy.content = ["connect-src 'self'", ...origins.filter(fitsPolicy)].join(' ')
   document.head.append(policy)
 }

@@ -4,6 +4,11 @@ import { ApiError, mayBeDone } from './errors'
 /** The idempotency keys of writes whose outcome is not known, by their content. */
 const unsettled = new Map<string, string>()
 
+/** True while the outcome of a write is unknown. A reload would lose its key. */
+export function hasUnsettledWrites(): boolean {
+  return unsettled.size > 0
+}
+
 /**
  * Sends a write with an idempotency key that lasts until its outcome is known. If the user repeats the write after a lost response, or
  * while it is under way, it gets the same key, and the node executes it only once.

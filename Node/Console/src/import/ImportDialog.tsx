@@ -3,6 +3,7 @@ import { notifications } from '@mantine/notifications'
 import { useEffect, useState } from 'react'
 import { formatBytes } from '../format'
 import { useMasterOrigin } from '../state/cluster'
+import { useLeaveWarning } from '../state/reload'
 import { useDatabases } from '../state/request'
 import { follow } from '../state/route'
 import { reloadSchema } from '../state/schema'
@@ -29,15 +30,7 @@ export default function ImportDialog({ file, onClose }: { file: File; onClose: (
   useEffect(() => {
     void kindOf(file).then(setKind)
   }, [file])
-  useEffect(() => {
-    if (isBusy) {
-      const ask = (event: BeforeUnloadEvent) => event.preventDefault()
-      window.addEventListener('beforeunload', ask)
-      return () => window.removeEventListener('beforeunload', ask)
-    }
-
-    return undefined
-  }, [isBusy])
+  useLeaveWarning(isBusy)
   const form: ImportFormProps = {
     file,
     master: master ?? '',

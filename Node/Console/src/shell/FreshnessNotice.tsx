@@ -1,5 +1,6 @@
-import { Alert, Button } from '@mantine/core'
+import { Alert } from '@mantine/core'
 import type { ReactElement } from 'react'
+import { ReloadButton } from '../components/ReloadButton'
 import { AlertIcon } from '../icons'
 import { useConnectionState } from '../state/cluster'
 
@@ -16,10 +17,7 @@ export function FreshnessNotice(): ReactElement | null {
         'The node cannot reach a majority of the cluster, so the console shows the data that this node has. It may lack recent writes.'
       ) : (
         <>
-          The cluster has a majority again, but this page may still show data that was read without one.{' '}
-          <Button size="compact-sm" variant="default" onClick={() => location.reload()}>
-            Reload
-          </Button>
+          The cluster has a majority again, but this page may still show data that was read without one. <ReloadButton />
         </>
       )}
     </Alert>

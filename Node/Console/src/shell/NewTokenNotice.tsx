@@ -2,11 +2,13 @@ import { Alert, Group, Text } from '@mantine/core'
 import { CodeBlock } from '../components/CodeBlock'
 import { CopyButton } from '../components/CopyButton'
 import { KeyIcon } from '../icons'
+import { useLeaveWarning } from '../state/reload'
 import { useSession } from '../state/session'
 
 /** Shows each new token on every page until the user closes its notice. */
 export function NewTokenNotice() {
   const { newTokens, hideNewToken } = useSession()
+  useLeaveWarning(newTokens.length > 0)
   return newTokens.map(newToken => (
     <Alert
       key={newToken.token}

@@ -3,6 +3,7 @@ import { createContext, useEffect, useMemo, useRef, useState, type ReactNode } f
 import { takeBackup, type Progress } from '../api/backup'
 import { chooseTarget } from '../api/target'
 import { useConnection, useConnectionState } from './cluster'
+import { useLeaveWarning } from './reload'
 import { useRequired } from './required'
 
 /** The interval of progress updates. */
@@ -39,15 +40,7 @@ export function BackupProvider({ children }: { children: ReactNode }) {
       setStatus(null)
     }
   }, [phase])
-  useEffect(() => {
-    if (isRunning) {
-      const ask = (event: BeforeUnloadEvent) => event.preventDefault()
-      window.addEventListener('beforeunload', ask)
-      return () => window.removeEventListener('beforeunload', ask)
-    }
-
-    return undefined
-  }, [isRunning])
+  useLeaveWarning(isRunning)
 
   const backups = useMemo<Backups>(() => {
     const start = async (database: string | null) => {

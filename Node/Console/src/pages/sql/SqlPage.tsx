@@ -10,6 +10,7 @@ import { Page } from '../../components/Page'
 import { takeBrowsedDatabase } from '../../state/browsed'
 import { useConnection, useNodes } from '../../state/cluster'
 import { useQueryHistory } from '../../state/queryHistory'
+import { keepPageWhile } from '../../state/reload'
 import { useDatabases } from '../../state/request'
 import { onSignOut, useSession } from '../../state/session'
 import { Store, useStore } from '../../state/store'
@@ -42,6 +43,7 @@ const noParameters: TypedParameters = {}
 const singleTransaction = new Store(false)
 const typedParameters = new Store<ReadonlyMap<string, TypedParameters>>(new Map())
 onSignOut(() => typedParameters.set(new Map()))
+keepPageWhile(() => typedParameters.value.size > 0)
 
 /** The SQL editor and the results. */
 export default function SqlPage() {

@@ -5,6 +5,7 @@ import { originOf, originsOf, type Connection } from '../../api/connection'
 import { describe } from '../../api/errors'
 import { isPageAt } from '../../api/origins'
 import { addToHistory } from '../../state/queryHistory'
+import { keepPageWhile } from '../../state/reload'
 import { reloadSchema } from '../../state/schema'
 import { onSignOut } from '../../state/session'
 import { Store, useStore } from '../../state/store'
@@ -20,6 +21,7 @@ const controls = new Map<string, RunControl>()
 let shownTabId: string | null = null
 
 window.addEventListener('beforeunload', event => [...runs.value.values()].some(isRunning) && event.preventDefault())
+keepPageWhile(() => runs.value.size > 0)
 
 onSignOut(() => {
   controls.forEach(control => control.request.abort())
