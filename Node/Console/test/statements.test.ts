@@ -56,3 +56,13 @@ test('statements share named parameters, but not the others', () => {
   const typed = Object.fromEntries(fields.slice(0, 3).map((f, i) => [f.key, { kind: 'number' as const, text: String(i) }]))
   expect(script.map(s => valuesFor(s, script, typed))).toEqual([[0, 1], [2], { a: 1, constructor: null }])
 })
+
+test.each([
+  ['SELECT $2, $1, $2', ['$1', '$2']],
+  ['SELECT :1, @2, ?1', [':1', '@2']],
+  ['SELECT $1, $0', ['$0', '$1']],
+  ['SELECT $1; SELECT $1', ['$1 in statement 1', '$1 in statement 2']],
+  ["SELECT a$1, '$2', :3rd", [':3rd']],
+])('%j has the inputs %j', (sql: string, labels: string[]) => {
+  expect(fieldsOf(splitStatements(sql)).map(f => f.label)).toEqual(labels)
+})

@@ -1,6 +1,7 @@
 import { Button, Group, Modal, Stack, TextInput } from '@mantine/core'
 import { useState, type FormEvent, type ReactNode } from 'react'
 import { useAction } from '../state/action'
+import { cancelSecondClick } from './doubleClick'
 import { ErrorAlert } from './ErrorAlert'
 
 interface ConfirmDialogProps {
@@ -59,7 +60,7 @@ export function ConfirmDialog({ title, children, action, isDangerous, phrase, is
             <Button variant="default" onClick={onClose}>
               Cancel
             </Button>
-            <Button type="submit" {...(isDangerous && { color: 'red' })} disabled={!isReady} loading={isBusy}>
+            <Button type="submit" {...(isDangerous && { color: 'red' })} disabled={!isReady} loading={isBusy} onClick={cancelSecondClick}>
               {action}
             </Button>
           </Group>

@@ -17,8 +17,15 @@ interface Token {
 
 // The same tokens as SQLite's: spaces and comments, strings, names, parameters, words, other characters. Unclosed strings, names and
 // comments extend to the end of the text.
-const tokens =
-  /\s+|--[^\r\n]*|\/\*[^]*?(?:\*\/|$)|'(?:[^']|'')*(?:'|$)|"(?:[^"]|"")*(?:"|$)|`(?:[^`]|``)*(?:`|$)|\[[^\]]*(?:\]|$)|\?\d*|[:@$][\p{L}_][\p{L}\p{N}_$]*|[\p{L}_][\p{L}\p{N}_$]*|\d[\w.]*|[^]/gu
+const patterns = [
+  /\s+|--[^\r\n]*|\/\*[^]*?(?:\*\/|$)/u,
+  /'(?:[^']|'')*(?:'|$)/u,
+  /"(?:[^"]|"")*(?:"|$)|`(?:[^`]|``)*(?:`|$)|\[[^\]]*(?:\]|$)/u,
+  /\?\d*|[:@$][\p{L}\p{N}_][\p{L}\p{N}_$]*/u,
+  /[\p{L}_][\p{L}\p{N}_$]*|\d[\w.]*/u,
+  /[^]/u,
+]
+const tokens = new RegExp(patterns.map(pattern => pattern.source).join('|'), 'gu')
 
 /** Adds a line feed after each comment that ends with a single CR, because SQLite would continue the comment there. */
 export function withLineFeeds(sql: string): string {

@@ -209,6 +209,7 @@ function withLine(error: unknown, statements: readonly ScriptStatement[]): unkno
   }
 
   const { detail } = (error as ApiError).problem
-  const advice = detail?.includes('may not be modified') ? '. Use distdb import for a dump with the shadow tables of a full-text index.' : ''
+  const isShadowTable = detail?.includes('may not be modified')
+  const advice = isShadowTable ? '. Use distdb import for a dump with the shadow tables of a full-text index.' : ''
   return new FileError(`Line ${failed.line} failed`, `Nothing was imported: ${detail}${advice}`)
 }

@@ -1,5 +1,5 @@
 import type { Cluster } from '../cluster.ts'
-import { choose, expect, open, test, type Page } from '../fixtures.ts'
+import { choose, expect, open, test, write, type Page } from '../fixtures.ts'
 
 async function rowsOf(cluster: Cluster, query: string): Promise<unknown[][] | undefined> {
   return (await cluster.send({ command: 'query', query })).rows
@@ -8,6 +8,12 @@ async function rowsOf(cluster: Cluster, query: string): Promise<unknown[][] | un
 async function edit(page: Page, column: number, name: string, value: string): Promise<void> {
   await page.locator(`[data-row="0"][data-column="${column}"]`).dblclick()
   await page.getByRole('textbox', { name: `Value of ${name}` }).fill(value)
+}
+
+/** The second click of a double click can come after the response to the first one. */
+async function finishDoubleClick(page: Page): Promise<void> {
+  await page.mouse.down({ clickCount: 2 })
+  await page.mouse.up({ clickCount: 2 })
 }
 
 /** Lets all nodes execute writes, but loses their responses until the returned function is called. */
@@ -46,7 +52,9 @@ test('asks before it replaces a query that another user has just saved', async (
   await page.request.put(`${cluster.url(1)}/saved-queries`, { data: { name: 'contested', query: 'SELECT 1' } })
   await page.getByRole('dialog').getByRole('button', { name: 'Save' }).click()
   const replace = page.getByRole('dialog').getByRole('button', { name: 'Replace' })
-  await expect(replace).toBeVisible()
+  await replace.hover()
+  await finishDoubleClick(page)
+  await expect(replace).toBeEnabled()
   expect((await cluster.get(0, '/saved-queries')).text).toContain('"contested","query":"SELECT 1"')
   await replace.click()
   await expect.poll(async () => (await cluster.get(0, '/saved-queries')).text).toContain('"contested","query":"SELECT 2"')
@@ -122,9 +130,7 @@ test('Operations sends exactly what was typed, and only once for a double click'
   await page.getByRole('textbox', { name: 'Data' }).fill('[{"id": 9007199254740992}, {"id": 9007199254740993}]')
   await send.click()
   await expect(answer).toBeVisible()
-  // The second click of a double click can come after the response.
-  await page.mouse.down({ clickCount: 2 })
-  await page.mouse.up({ clickCount: 2 })
+  await finishDoubleClick(page)
   await choose(page, 'Operation', 'DELETE')
   await page.getByRole('textbox', { name: 'Condition' }).fill('{"id":9007199254740993}')
   await send.click()
@@ -197,4 +203,43 @@ test('copies unsaved values as the grid shows them, and asks before it exports w
   await page.getByRole('menuitem', { name: 'Copy', exact: true }).click()
   await expect.poll(copied).toContain('1\told')
   expect(await rowsOf(cluster, 'SELECT name FROM drafted')).toEqual([['old']])
+})
+
+test('a parameter that is typed with a decimal point is a REAL, and $1 has an input too', async ({ page, cluster }) => {
+  await open(page, cluster.url(0), `sql?${new URLSearchParams({ query: 'SELECT 5 / :divisor' })}`)
+  await page.getByRole('textbox', { name: ':divisor' }).fill('2.0')
+  await page.getByRole('button', { name: 'Run all' }).click()
+  await expect(page.getByRole('gridcell', { name: '2.5' })).toBeVisible()
+
+  await write(page, 'SELECT $2 || $1')
+  await page.getByRole('textbox', { name: '$1' }).fill('first')
+  await page.getByRole('textbox', { name: '$2' }).fill('second')
+  await page.getByRole('button', { name: 'Run all' }).click()
+  await expect(page.getByRole('gridcell', { name: 'secondfirst' })).toBeVisible()
+})
+
+test('a double click on Run executes a statement once', async ({ page, cluster }) => {
+  await cluster.exec('CREATE TABLE clicked (a)')
+  await open(page, cluster.url(0), 'sql?query=INSERT INTO clicked VALUES (1)')
+  for (const [clicks, name] of ['Run', 'Run all'].entries()) {
+    const button = page.getByRole('button', { name, exact: true })
+    await button.click()
+    await expect.poll(() => rowsOf(cluster, 'SELECT count(*) FROM clicked')).toEqual([[clicks + 1]])
+    await expect(button).toBeEnabled()
+    await finishDoubleClick(page)
+    await expect(button).toBeEnabled()
+    expect(await rowsOf(cluster, 'SELECT count(*) FROM clicked')).toEqual([[clicks + 1]])
+  }
+})
+
+test('Operations asks before it empties a table with an empty condition', async ({ page, cluster }) => {
+  await cluster.exec('CREATE TABLE spared AS SELECT 1 AS id')
+  await open(page, cluster.url(0), 'operations')
+  await choose(page, 'Operation', 'DELETE')
+  await page.getByRole('combobox', { name: 'Table' }).fill('spared')
+  await page.getByRole('textbox', { name: 'Condition' }).fill('{ }')
+  await page.getByRole('checkbox', { name: 'All rows' }).check()
+  await page.getByRole('button', { name: 'Send' }).click()
+  await expect(page.getByRole('dialog')).toContainText('1 row will be deleted')
+  expect(await rowsOf(cluster, 'SELECT * FROM spared')).toEqual([[1]])
 })

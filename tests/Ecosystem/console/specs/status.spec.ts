@@ -17,6 +17,9 @@ test('says what works without a majority, and that it knows nothing without a no
     await trio.kill(1)
     await expect(header).toContainText('No connection')
     await expect(page.locator('[data-health="good"]')).toHaveCount(0)
+    await page.getByRole('link', { name: 'Master' }).click()
+    await expect(page.getByRole('heading', { name: 'Master', level: 1 })).toBeVisible()
+    await expect(page.getByText('There is no leader')).toHaveCount(0)
   } finally {
     await trio.stop()
   }
@@ -68,7 +71,7 @@ test("the switch for schema changes follows another admin's change", async ({ pa
 })
 
 test('a chart has its full height after a script, and a pie can show another column', async ({ page, cluster }) => {
-  const rows = 'WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 3) SELECT char(96 + i) AS name, i, i * 0.0004 AS tiny FROM n'
+  const rows = "SELECT column1 AS name, column2 AS i, column2 * 0.0004 AS tiny FROM (VALUES ('a', 1), ('b', 2), ('c', 3))"
   await open(page, cluster.url(0), `sql?${new URLSearchParams({ query: `SELECT :a; SELECT 2; SELECT 3; SELECT 4; ${rows}` })}`)
   await page.getByRole('button', { name: 'Run all' }).click()
   await expect(page.getByRole('gridcell', { name: '0.0004' })).toBeVisible()
@@ -92,13 +95,15 @@ test('the dialog for a rollback says that changes are lost', async ({ page, clus
   expect((await cluster.send({ command: 'query', query: 'SELECT * FROM undecided' })).rows).toEqual([])
 })
 
-test('advises a reload for a node that has joined after the page was loaded', async ({ page, cluster, complaints }) => {
-  const status = JSON.parse((await cluster.get(0, '/cluster')).text) as { nodes: unknown[] }
-  const body = `event: cluster\ndata: ${JSON.stringify({ ...status, nodes: status.nodes.slice(0, 2) })}\n\n`
-  await page.route('**/events', route => route.fulfill({ contentType: 'text/event-stream', body }), { times: 1 })
-  await open(page, cluster.url(0), 'cluster')
-  await expect(page.getByText('3 of 3 nodes up')).toBeVisible()
-  await choose(page, 'Connected node', 'Node 2')
-  await expect(page.getByRole('alert')).toContainText('Reload the page')
-  expect(complaints.splice(0).join()).toMatch(/Content.Security.Policy/)
+test('a response does not appear under an operation that was chosen while it was under way', async ({ page, cluster }) => {
+  await cluster.exec('CREATE TABLE awaited (a)')
+  await open(page, cluster.url(0), 'operations')
+  await page.getByRole('combobox', { name: 'Table' }).fill('awaited')
+  await page.route('**/query', route => choose(page, 'Operation', 'DELETE').then(() => route.continue()), { times: 1 })
+  const [send, response] = [page.getByRole('button', { name: 'Send' }), page.waitForResponse('**/query')]
+  await send.click()
+  await response
+  await expect(send).toBeEnabled()
+  await expect(page.getByRole('region', { name: 'Response body' })).toHaveCount(0)
+  await expect(page.getByText('SEARCH succeeded')).toBeVisible()
 })

@@ -1,7 +1,7 @@
 import { Alert, Tabs } from '@mantine/core'
 import { Page } from '../../components/Page'
 import { AlertIcon } from '../../icons'
-import { useClusterValue, useNodes } from '../../state/cluster'
+import { useClusterValue, useConnectionState, useNodes } from '../../state/cluster'
 import { navigate, useRoute } from '../../state/route'
 import { DatabasesTab } from './DatabasesTab'
 import { NodesTab } from './NodesTab'
@@ -11,6 +11,8 @@ import { VerificationTab } from './VerificationTab'
 export default function MasterPage() {
   const master = useNodes().find(n => n.role === 'master')
   const hasLeader = useClusterValue(cluster => cluster?.leader != null)
+  // Without a connection, the state of the master is unknown.
+  const isLost = useConnectionState('phase') === 'lost'
   const [, part] = useRoute()
   const tabs = [
     { path: 'databases', title: 'Databases', Tab: DatabasesTab },
@@ -20,7 +22,7 @@ export default function MasterPage() {
   const shown = tabs.find(t => t.path === part) ?? tabs[0]!
   return (
     <Page title="Master" description={master && `Node ${master.id} at ${master.origin} is the master, which can always change the schema.`}>
-      {master && !master.reachable && (
+      {master && !master.reachable && !isLost && (
         <Alert color="yellow" role="status" icon={<AlertIcon />} title={`The master (node ${master.id}) is not responding`}>
           {hasLeader
             ? 'Reads and row writes still work. Restores and imports fail, and so do schema changes unless all nodes accept them. ' +

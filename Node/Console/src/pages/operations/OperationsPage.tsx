@@ -1,9 +1,12 @@
 import { Alert, Anchor, Badge, Button, Group, Select, Stack, Text, Tooltip } from '@mantine/core'
-import { useState, type FormEvent } from 'react'
+import { notifications } from '@mantine/notifications'
+import { useRef, useState, type FormEvent } from 'react'
+import { describe } from '../../api/errors'
 import { toJson } from '../../api/json'
 import { CodeBlock } from '../../components/CodeBlock'
 import { ConfirmDialog } from '../../components/ConfirmDialog'
 import { CopyButton } from '../../components/CopyButton'
+import { cancelSecondClick } from '../../components/doubleClick'
 import { EmptyState } from '../../components/EmptyState'
 import { ErrorAlert } from '../../components/ErrorAlert'
 import { Page } from '../../components/Page'
@@ -37,6 +40,7 @@ export default function OperationsPage() {
   const [dangerous, setDangerous] = useState<{ dangers: Danger[]; target: Target } | null>(null)
   const { isBusy, error, run, forgetError } = useAction()
   const [answer, setAnswer] = useState<unknown>(null)
+  const changeCount = useRef(0)
 
   const allowed = operations.filter(o => session.can(o.role))
   const operation = allowed.find(o => o.command === chosen) ?? allowed.at(0)
@@ -56,8 +60,9 @@ export default function OperationsPage() {
   const isAtWrongNode = operation.isMasters && master !== undefined && master.id !== node.id
   const target = String((operation.fields.some(f => f.key === 'table') ? request.table : request.database) ?? '')
   const table = data?.databases.find(d => d.name === database)?.tables.find(t => t.name.toLowerCase() === target.toLowerCase())
-  // The last outcome does not belong to the changed request.
+  // The last outcome does not belong to the changed request. If it is still under way, it is shown as a notification.
   const change = (next: Values, command = operation.command, nodeId = chosenNode) => {
+    changeCount.current++
     setValues(next)
     setChosen(command)
     setChosenNode(nodeId)
@@ -70,7 +75,22 @@ export default function OperationsPage() {
       const base = node.origin
       const isRead = operation.role === 'read'
       const sent = isRead ? connection.request('/query', { method: 'POST', body: request, base }) : connection.write(request, { base })
-      setAnswer(await sent)
+      const sentAt = changeCount.current
+      try {
+        const response = await sent
+        if (changeCount.current === sentAt) {
+          setAnswer(response)
+        } else {
+          notifications.show({ color: 'green', message: `${operation.command} succeeded` })
+        }
+      } catch (failure) {
+        if (changeCount.current === sentAt) {
+          throw failure
+        }
+
+        notifications.show({ color: 'red', title: `${operation.command} failed`, message: describe(failure).detail, autoClose: false })
+      }
+
       if (operation.isMasters) {
         reload()
       }
@@ -80,7 +100,7 @@ export default function OperationsPage() {
     event.preventDefault()
     if (operation.isDrop) {
       setAsking(true)
-    } else if (request.all === true && request.condition === undefined) {
+    } else if (request.all === true) {
       const sql = `${operation.command === 'DELETE' ? 'DELETE FROM' : 'UPDATE'} ${quoteName(target)}`
       const dangers = [dangerOf(sql, database, data?.databases ?? [])!]
       setDangerous({ dangers, target: { database, base: node.origin, consistency: 'leased' } })
@@ -156,8 +176,7 @@ export default function OperationsPage() {
                 <Button
                   type="submit"
                   loading={isBusy}
-                  // The response can arrive before the second click of a double click.
-                  onClick={event => event.detail > 1 && event.preventDefault()}
+                  onClick={cancelSecondClick}
                   disabled={Object.keys(problems).length > 0}
                   {...(operation.isDrop && { color: 'red' })}
                 >

@@ -5,6 +5,7 @@ import type { EditorView } from '@codemirror/view'
 import { useEffect, useMemo, useRef, useState } from 'react'
 import { ApiError } from '../../api/errors'
 import type { PromoteAnswer } from '../../api/types'
+import { cancelSecondClick } from '../../components/doubleClick'
 import { ErrorAlert } from '../../components/ErrorAlert'
 import { Page } from '../../components/Page'
 import { takeBrowsedDatabase } from '../../state/browsed'
@@ -167,14 +168,14 @@ export default function SqlPage() {
           <div id="sql-work" role="tabpanel" aria-label={titleOf(current)}>
             <div className="sql-tools">
               <Button
-                onClick={() => view.current && runStatements(statementsToRun(view.current.state))}
+                onClick={event => !cancelSecondClick(event) && view.current && runStatements(statementsToRun(view.current.state))}
                 loading={run !== undefined && isRunning(run)}
               >
                 Run
               </Button>
               <Button
                 variant="default"
-                onClick={() => view.current && runStatements(allStatements(view.current.state))}
+                onClick={event => !cancelSecondClick(event) && view.current && runStatements(allStatements(view.current.state))}
                 disabled={run !== undefined && isRunning(run)}
               >
                 Run all

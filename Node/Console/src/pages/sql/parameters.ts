@@ -1,3 +1,4 @@
+import { Real } from '../../api/json'
 import type { SqlValue } from '../../api/types'
 import { parse, type Typed } from '../../components/typedValues'
 import { tokenize, type StatementText } from '../../components/statements'
@@ -5,26 +6,27 @@ import { tokenize, type StatementText } from '../../components/statements'
 /** The input for each parameter, by its key. */
 export type TypedParameters = Readonly<Record<string, Typed>>
 
+type Value = SqlValue | Real
+
 /** Parameter values in a request: by name or by position. */
-export type Parameters = readonly SqlValue[] | Readonly<Record<string, SqlValue>>
+export type Parameters = readonly Value[] | Readonly<Record<string, Value>>
 
 /** SQLite's limit for parameter numbers. */
 const positionMax = 32_766
 
 const unset: Typed = { kind: 'null', text: '' }
 
-/** The parameters of a statement, in SQLite's order. Those without a name are returned as `?` and their number. */
+/** The parameters of a statement, in the order of their values. Those without a name or a number are returned as `?` and their number. */
 function parametersOf(sql: string): readonly string[] {
+  const texts = tokenize(sql).flatMap(({ kind, text }) => (kind === 'parameter' ? [text] : []))
+  // Nodes count from 0 if a statement uses $0.
+  const first = texts.some(text => /^[:@$]0$/.test(text)) ? 0 : 1
   const found: string[] = []
-  for (const { kind, text } of tokenize(sql)) {
-    if (kind !== 'parameter') {
-      continue
-    }
-
-    if (text.startsWith('?')) {
-      const last = text === '?' ? found.length + 1 : Math.min(Number(text.slice(1)), positionMax)
-      while (found.length < last) {
-        found.push(`?${found.length + 1}`)
+  for (const text of texts) {
+    if (isPositional(text)) {
+      const position = text === '?' ? found.length : Math.min(Number(text.slice(1)), positionMax) - first
+      while (found.length <= position) {
+        found.push(`${text[0]}${found.length + first}`)
       }
     } else if (!found.includes(text)) {
       found.push(text)
@@ -40,7 +42,7 @@ export interface ParameterField {
   readonly label: string
 }
 
-/** The inputs for a script. Statements share those of named parameters, but each has its own for `?`. */
+/** The inputs for a script. Statements share those of named parameters, but each has its own for `?` and `$1`. */
 export function fieldsOf(script: readonly StatementText[]): ParameterField[] {
   const all = script.map(s => parametersOf(s.text))
   const isAmbiguous = all.filter(parameters => parameters.some(isPositional)).length > 1
@@ -51,7 +53,7 @@ export function fieldsOf(script: readonly StatementText[]): ParameterField[] {
 }
 
 function isPositional(parameter: string): boolean {
-  return parameter.startsWith('?')
+  return /^.\d*$/.test(parameter)
 }
 
 /** The key of a parameter in the statement with this index. `:a`, `@a` and `$a` have the same one. */
@@ -72,14 +74,18 @@ export function valuesFor(
 ): Parameters | undefined | null {
   const index = script.findIndex(s => from < s.end)
   const parameters = parametersOf(text)
-  const values: [string, SqlValue][] = []
+  const values: [string, Value][] = []
   for (const parameter of parameters) {
-    const parsed = parse(typedFor(typed, keyOf(parameter, index)))
+    const key = keyOf(parameter, index)
+    const input = typedFor(typed, key)
+    const parsed = parse(input)
     if (parsed.problem !== undefined) {
       return null
     }
 
-    values.push([keyOf(parameter, index), parsed.value ?? null])
+    // Otherwise, 2.0 would be sent as the integer 2, and 5 / 2 is 2.
+    const isReal = typeof parsed.value === 'number' && /[.e]/i.test(input.text)
+    values.push([key, isReal ? new Real(parsed.value) : (parsed.value ?? null)])
   }
 
   return parameters.length === 0
