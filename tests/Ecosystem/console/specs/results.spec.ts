@@ -72,3 +72,14 @@ test('shows JSON as a tree', async ({ page, cluster }) => {
   await expect(value).not.toContainText('new')
   await expect(value).toContainText('buyer: null')
 })
+
+test('a bar chart draws only as many rows as it says', async ({ page, cluster }) => {
+  await run(page, cluster.url(0), 'WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 900) SELECT i, 2 * i AS twice FROM n')
+  await page.getByRole('radiogroup', { name: 'View' }).getByText('Chart').click()
+  await page.getByRole('radiogroup', { name: 'Type of chart' }).getByText('Bars').click()
+  await expect(page.getByText('The first 500 rows')).toBeVisible()
+  // The legend shows the label of the bar at the pointer. A pixel covers less than two bars.
+  const plot = page.locator('.u-over')
+  await plot.hover({ position: { x: (await plot.boundingBox())!.width - 2, y: 20 } })
+  await expect(page.locator('.u-value').first()).toHaveText(/^(498|499|500)$/)
+})

@@ -90,11 +90,27 @@ test('works with the keyboard only, starting at the skip link', async ({ page, c
   await expect(page.locator('html')).toHaveAttribute('data-mantine-color-scheme', 'dark')
 })
 
+test('an error outside of a page is shown with a way out, and not as a white window', async ({ page, cluster, complaints }) => {
+  // The header cannot show a problem whose title is not a text.
+  const status = { ...(JSON.parse((await cluster.get(0, '/cluster')).text) as object), checks: [{ name: 'x', ok: false, title: {} }] }
+  const body = `event: cluster\ndata: ${JSON.stringify(status)}\n\n`
+  await page.route('**/events', route => route.fulfill({ contentType: 'text/event-stream', body }))
+  await page.goto(`${cluster.url(0)}/#/operations`)
+  const reload = page.getByRole('alert').getByRole('button', { name: 'Reload' })
+  await expect(reload).toBeVisible()
+  await expect(page.getByRole('banner')).toHaveCount(0)
+  await page.unrouteAll({ behavior: 'wait' })
+  await reload.click()
+  await expect(page.getByText('3 of 3 nodes up')).toBeVisible()
+  expect(complaints.splice(0)).not.toEqual([])
+})
+
 test('connects only to nodes of the cluster once it knows them', async ({ page, cluster, complaints }) => {
   await open(page, cluster.url(0), 'cluster')
   const connect = (url: string) => page.evaluate(url => fetch(url).then(() => 'sent', () => 'blocked'), url)
   expect(await connect(`${cluster.url(1)}/health/live`)).toBe('sent')
-  expect(await connect('http://127.0.0.1:1/')).toBe('blocked')
+  // The node would respond at this address too, but it is not the one that the cluster knows.
+  expect(await connect(`${cluster.url(1).replace('127.0.0.1', 'localhost')}/health/live`)).toBe('blocked')
   expect(complaints.splice(0).join()).toContain('Content Security Policy')
 })
 
