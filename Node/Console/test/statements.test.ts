@@ -1,6 +1,8 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
+import type { Database } from '../src/api/types'
 import { splitStatements, statementAt } from '../src/components/statements'
+import { dangerOf } from '../src/pages/sql/dangers'
 import { fieldsOf, valuesFor } from '../src/pages/sql/parameters'
 import { check } from './property'
 
@@ -63,6 +65,21 @@ test.each([
   ['SELECT $1, $0', ['$0', '$1']],
   ['SELECT $1; SELECT $1', ['$1 in statement 1', '$1 in statement 2']],
   ["SELECT a$1, '$2', :3rd", [':3rd']],
+  ['SELECT :नाम, :prix€, €$b', [':नाम', ':prix€']],
 ])('%j has the inputs %j', (sql: string, labels: string[]) => {
   expect(fieldsOf(splitStatements(sql)).map(f => f.label)).toEqual(labels)
+})
+
+test.each(['EXPLAIN', 'explain query plan'])('the body of a trigger is not a statement after %s', (prefix: string) => {
+  const sql = `${prefix} CREATE TEMP TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; DELETE FROM t WHERE a; END`
+  expect(splitStatements(sql).map(s => s.text)).toEqual([sql])
+})
+
+test.each([
+  ['ग्राहक', 'ग्राहक'],
+  ['"27"" screens"', '27" screens'],
+  ['[a""b]', 'a""b'],
+])('the confirmation of DROP TABLE %s finds the table, to count its rows and cascades', (sql: string, name: string) => {
+  const databases = [{ name: 'main', tables: [{ name }] }] as Database[]
+  expect(dangerOf(`DROP TABLE ${sql}`, 'main', databases)).toMatchObject({ emptied: name, countQuery: `SELECT count(*) FROM ${sql}` })
 })

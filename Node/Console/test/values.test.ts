@@ -66,3 +66,11 @@ test("a node's times are shown in the local time zone", () => {
   const time = new Date(2026, 0, 31, 9, 5).toISOString()
   expect(withLocalTimes(`It ends at ${time}.`)).toBe('It ends at 31 Jan 2026, 09:05:00.')
 })
+
+test.each([
+  ['{"id": 1}', ['condition']],
+  ['{ }', []],
+])('with "All rows", the condition %s has the problems %j', (condition: string, keys: string[]) => {
+  const { problems } = requestOf(operations.find(o => o.command === 'DELETE')!, { table: 't', condition, all: 'true' })
+  expect(Object.keys(problems)).toEqual(keys)
+})

@@ -16,13 +16,13 @@ interface Token {
 }
 
 // The same tokens as SQLite's: spaces and comments, strings, names, parameters, words, other characters. Unclosed strings, names and
-// comments extend to the end of the text.
+// comments extend to the end of the text. Words can contain any character beyond ASCII, such as a combining accent or a currency sign.
 const patterns = [
   /\s+|--[^\r\n]*|\/\*[^]*?(?:\*\/|$)/u,
   /'(?:[^']|'')*(?:'|$)/u,
   /"(?:[^"]|"")*(?:"|$)|`(?:[^`]|``)*(?:`|$)|\[[^\]]*(?:\]|$)/u,
-  /\?\d*|[:@$][\p{L}\p{N}_][\p{L}\p{N}_$]*/u,
-  /[\p{L}_][\p{L}\p{N}_$]*|\d[\w.]*/u,
+  /\?\d*|[:@$](?:\w|[^\s\p{ASCII}])(?:[\w$]|[^\s\p{ASCII}])*/u,
+  /(?:[A-Za-z_]|[^\s\p{ASCII}])(?:[\w$]|[^\s\p{ASCII}])*|\d[\w.]*/u,
   /[^]/u,
 ]
 const tokens = new RegExp(patterns.map(pattern => pattern.source).join('|'), 'gu')
@@ -64,7 +64,7 @@ function kindOf(text: string): Token['kind'] {
 }
 
 function otherKindOf(text: string): Token['kind'] {
-  return /^\p{L}/u.test(text) ? 'word' : /^\s/.test(text) ? 'space' : 'other'
+  return /^\s/.test(text) ? 'space' : 'word'
 }
 
 /** The statements of a text. CREATE TRIGGER is one statement, including its body. */
@@ -159,8 +159,8 @@ export function isSchemaChange(sql: string): boolean {
 }
 
 function isTrigger(begun: readonly Token[]): boolean {
-  const words = begun.slice(0, 3).map(t => t.text.toUpperCase())
-  return words[0] === 'CREATE' && (words[1] === 'TRIGGER' || (/^TEMP(ORARY)?$/.test(words[1] ?? '') && words[2] === 'TRIGGER'))
+  const words = begun.slice(0, 6).map(t => (t.kind === 'word' ? t.text : '?'))
+  return /^(EXPLAIN (QUERY PLAN )?)?CREATE (TEMP(ORARY)? )?TRIGGER( |$)/i.test(words.join(' '))
 }
 
 /** A trigger ends with END after a semicolon, unlike a CASE expression. */

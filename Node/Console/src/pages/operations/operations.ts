@@ -209,6 +209,11 @@ export function requestOf(operation: Operation, values: Values): { request: Reco
     }
   }
 
+  // The node would refuse this, but only after the user has confirmed a change to all rows.
+  if (request.all === true && request.condition instanceof RawJson && !/^(\{\s*\}|null)$/.test(request.condition.text)) {
+    problems.condition = 'Remove the condition, or clear "All rows".'
+  }
+
   return { request, problems }
 }
 

@@ -91,5 +91,6 @@ function nameIn(tokens: readonly Token[], at: number): string {
 }
 
 function unquoted(name: string): string {
-  return name.replace(/^["'`[](.*)["'`\]]$/, '$1')
+  const quote = /^["'`[]/.exec(name)?.[0]
+  return quote === undefined ? name : quote === '[' ? name.slice(1, -1) : name.slice(1, -1).replaceAll(quote + quote, quote)
 }
