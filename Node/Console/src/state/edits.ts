@@ -77,10 +77,11 @@ class PendingEdits {
     this.#set({ edits: new Map([...this.#state.edits].filter(([id]) => !ids.has(id))) })
   }
 
-  /** Removes edits that were saved, except for those that the user has changed since. */
+  /** Removes edits that were saved. What the user has changed in their rows since then remains unsaved. */
   finish(saved: readonly RowEdit[]): void {
-    const done = new Set(saved)
-    this.#set({ edits: new Map([...this.#state.edits].filter(([, edit]) => !done.has(edit))), saveCount: this.#state.saveCount + 1 })
+    const done = new Map(saved.map(edit => [idOf(edit), edit]))
+    const rest = [...this.#state.edits].flatMap(([id, edit]) => (done.has(id) ? (restOf(edit, done.get(id)!) ?? []) : edit))
+    this.#set({ edits: new Map(rest.map(edit => [idOf(edit), edit])), saveCount: this.#state.saveCount + 1 })
   }
 
   #set(change: Partial<EditsState>): void {
@@ -135,6 +136,19 @@ function stored(): Map<string, RowEdit> {
     // Another version of the page wrote something else.
     return new Map()
   }
+}
+
+/** What remains of a row's edit after an earlier state was saved. It expects the saved values, so as not to conflict with them. */
+function restOf(edit: RowEdit, saved: RowEdit): RowEdit | null {
+  if (saved.isDeleted) {
+    return null
+  }
+
+  const stored = (values: RowEdit['before']) =>
+    Object.fromEntries(Object.entries(values).map(([name, value]) => [name, Object.hasOwn(saved.after, name) ? saved.after[name]! : value]))
+  const before = stored(edit.before)
+  const after = Object.fromEntries(Object.entries(edit.after).filter(([name, value]) => !isSame(before[name]!, value)))
+  return edit.isDeleted || Object.keys(after).length > 0 ? { ...edit, key: stored(edit.key), before, after } : null
 }
 
 function without(values: Readonly<Record<string, SqlValue>>, column: string): Record<string, SqlValue> {

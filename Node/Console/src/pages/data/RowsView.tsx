@@ -7,6 +7,7 @@ import { EmptyState } from '../../components/EmptyState'
 import { ErrorAlert } from '../../components/ErrorAlert'
 import { DataGrid } from '../../components/grid/DataGrid'
 import type { CellPosition, Rectangle } from '../../components/grid/selection'
+import type { Result } from '../../components/sqlValues'
 import { ValueDialog } from '../../components/ValueDialog'
 import { formatInteger } from '../../format'
 import { useConnection } from '../../state/cluster'
@@ -50,14 +51,16 @@ export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
   const [reloads, setReloads] = useState(0)
   // An import changes rows, too.
   const round = reloads + useSchemaRound()
-  const { result, hasMore, isLoading, error } = useRows(database, table, { condition, sort, page, round })
+  const { result: loaded, hasMore, isLoading, error } = useRows(database, table, { condition, sort, page, round })
+  const [opened, setOpened] = useState<(CellPosition & { readonly result: Result | null }) | null>(null)
+  // New rows wait until the opened cell is closed, because they could put another row under its editor.
+  const result = opened?.result ?? loaded
   const isWhole = result !== null && page === 0 && !hasMore
   const counting = useRowCount(place, condition, round, result !== null && !isWhole)
   const references = useReferences(place, tables, foreignKeys, result)
   const suggestions = useSuggestions(database, table, tables, foreignKeys)
   const referring = foreignKeys.filter(key => key.parent === table.name)
   const [selected, setSelected] = useState<Rectangle | null>(null)
-  const [opened, setOpened] = useState<CellPosition | null>(null)
   const [isInserting, setInserting] = useState(false)
   /** The rows whose deletion the user is asked to confirm. */
   const [doomed, setDoomed] = useState<Parameters<typeof pendingEdits.remove>[0] | null>(null)
@@ -85,7 +88,7 @@ export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
   const close = () => setOpened(null)
   const open = (cell: CellPosition) => {
     if (!isEditorInvalid.value) {
-      setOpened(cell)
+      setOpened({ ...cell, result })
     }
   }
   const reload = () => {
