@@ -1,7 +1,7 @@
 import { ApiError, BlockedError, FileError, UnreachableError } from './errors'
 import { parseJson, toJson } from './json'
 import { explainBlocked, isPageAt } from './origins'
-import { limitConnections } from './policy'
+import { isAllowed, limitConnections } from './policy'
 import { readEvents } from './stream'
 import { upload } from './upload'
 import { withLastingId } from './writeIds'
@@ -228,11 +228,11 @@ export class Connection {
     throw failure
   }
 
-  /** Nodes to try, in order: the selected one, the current one, reachable ones, all others. */
+  /** Nodes to try, in order: the selected one, the current one, reachable ones, all others that the page's policy allows. */
   #candidates(): string[] {
     const members = this.#state.cluster?.nodes ?? []
     const others = [...members].sort((a, b) => Number(b.reachable) - Number(a.reachable)).map(m => originOf(m.address))
-    return [...new Set([this.#wanted, this.#state.base, ...others, this.home].filter(base => base !== null))]
+    return [...new Set([this.#wanted, this.#state.base, ...others.filter(isAllowed), this.home].filter(base => base !== null))]
   }
 
   /** Reads the event stream of a node until it ends. Returns true if there was at least one event. */

@@ -31,6 +31,8 @@ test('a page reloads itself for a node that joins, unless that would lose work',
     await expect(noticeOf(form)).toBeVisible()
     await expect(form.getByRole('textbox', { name: 'Condition' })).toHaveValue('{"id": 1}')
     await expectAccessible(form)
+    await choose(form, 'Connected node', 'Node 1')
+    await expect(form.getByRole('alert')).toContainText('Reload the page')
     await expect(noticeOf(results)).toBeVisible()
     await results.getByRole('link', { name: 'SQL', exact: true }).click()
     await expect(results.getByRole('gridcell', { name: 'KEPT' })).toBeVisible()
@@ -56,6 +58,10 @@ test('a page keeps showing a new token when a node joins', async ({ page }) => {
     cluster.startNode(1)
     await expect(noticeOf(page)).toBeVisible({ timeout: 60_000 })
     await expect(page.getByRole('region', { name: 'Token value' })).toBeVisible()
+
+    // The browser would complain if the page tried the new node, which its policy does not allow.
+    await cluster.kill(0)
+    await expect(page.getByRole('banner')).toContainText('No connection')
   } finally {
     await cluster.stop()
   }
