@@ -74,8 +74,8 @@ test('shows the errors of a CSV file, and has the options that they name', async
   await expect(page.getByRole('dialog').getByRole('button', { name: 'Import' })).toBeDisabled()
   await page.getByRole('button', { name: 'Cancel' }).click()
 
-  await cluster.exec('CREATE TABLE visits (city TEXT, day DATE, price REAL)')
-  await drop(page, 'visits.csv', Buffer.from('Report\ncity;day;price\nK\u00f6ln;01/02/2026;1.200\n;;\nBonn;03/02/2026;n/a\n', 'latin1'))
+  await cluster.exec('CREATE TABLE tours (city TEXT, day DATE, price REAL)')
+  await drop(page, 'tours.csv', Buffer.from('Report\ncity;day;price\nK\u00f6ln;01/02/2026;1.200\n;;\nBonn;03/02/2026;n/a\n', 'latin1'))
   await expect(alert).toContainText('`encoding=windows-1252`')
   await choose(page, 'Encoding', 'windows-1252')
   await expect(alert).toContainText('`skip=1`')
@@ -88,8 +88,8 @@ test('shows the errors of a CSV file, and has the options that they name', async
   await choose(page, 'Decimal', ',')
   await expect(alert).toContainText('`empty-rows=true`')
   await page.getByRole('button', { name: 'Import 2 rows' }).click()
-  await expect(page.getByText('2 rows imported into visits')).toBeVisible()
-  expect((await cluster.send({ command: 'query', query: 'SELECT * FROM visits' })).rows).toEqual([
+  await expect(page.getByText('2 rows imported into tours')).toBeVisible()
+  expect((await cluster.send({ command: 'query', query: 'SELECT * FROM tours' })).rows).toEqual([
     ['K\u00f6ln', '2026-02-01', 1200],
     ['Bonn', '2026-02-03', null],
   ])
