@@ -233,7 +233,10 @@ test('creates a database from a SQLite file, and asks before replacing one', asy
 })
 
 test('imports a file in WAL mode only after the user has confirmed that it is complete', async ({ page, cluster }) => {
-  const buffer = await (await page.request.get(`${cluster.url(0)}/backup/main`)).body()
+  // Other tests can leave megabytes in main.
+  await cluster.send({ command: 'create_db', database: 'small' })
+  const buffer = await (await page.request.get(`${cluster.url(0)}/backup/small`)).body()
+  await cluster.send({ command: 'drop_db', database: 'small' })
   await open(page, cluster.url(0), 'data')
   await drop(page, 'app.db', buffer.fill(2, 18, 20))
   await expect(page.getByRole('dialog').getByRole('alert')).toContainText('app.db-wal')
