@@ -261,3 +261,13 @@ test('warns about a view of an imported file that does not compile', async ({ pa
   await expect(page.getByText('Database "legacy" imported')).toBeVisible()
   await cluster.send({ command: 'drop_db', database: 'legacy' })
 })
+
+test('opens an imported database whose name was typed with capitals', async ({ page, cluster }) => {
+  await open(page, cluster.url(0), 'data')
+  await drop(page, 'dump.sql', 'CREATE TABLE dumped (a);')
+  await page.getByRole('dialog').getByRole('combobox', { name: 'Database' }).fill('MyDump')
+  await page.getByRole('button', { name: 'Create database' }).click()
+  await expect(page).toHaveURL(/#\/data\/mydump$/)
+  await expect(page.getByRole('link', { name: 'dumped' }).first()).toBeVisible()
+  await cluster.send({ command: 'drop_db', database: 'mydump' })
+})
