@@ -80,6 +80,12 @@ internal sealed class ReplicatedConnection
 
     public long Changes { get; private set; }
 
+    /// <summary>
+    /// The rows that all statements have changed. Nodes do not report those of triggers and foreign keys, but this cannot be refused:
+    /// Microsoft.Data.Sqlite 11 reads it around each statement, to see whether <see cref="Changes"/> belongs to that statement.
+    /// </summary>
+    public long TotalChanges { get; private set; }
+
     /// <summary>The number of statements and blobs that may have changed what this connection reads.</summary>
     public long WriteCount { get; private set; }
 
@@ -268,6 +274,7 @@ internal sealed class ReplicatedConnection
 
                 var isImmediate = statement.Control is { Verb: TransactionVerb.Begin, Mode: TransactionMode.Immediate };
                 var reader = _readers.Send(isImmediate && Request.IsReadOnly ? new("BEGIN", []) : statement, SendLikeSqlite);
+                TotalChanges += Math.Max(reader.RecordsAffected, 0);
                 _hasJustBegun = verb == TransactionVerb.Begin && !_readers.HasSnapshot;
                 _hasData =
                     statement.FirstWord == "DROP" ? false

@@ -68,6 +68,8 @@ internal class RoutingProvider(ISQLite3Provider local) : ISQLite3Provider
 
     public int sqlite3_changes(sqlite3 db) => (int?)Of(db)?.Changes ?? local.sqlite3_changes(db);
 
+    public int sqlite3_total_changes(sqlite3 db) => (int?)Of(db)?.TotalChanges ?? local.sqlite3_total_changes(db);
+
     public int sqlite3_get_autocommit(sqlite3 db) => Flag(Of(db)?.IsAutocommit) ?? local.sqlite3_get_autocommit(db);
 
     public int sqlite3_busy_timeout(sqlite3 db, int ms) =>
@@ -446,8 +448,6 @@ internal class RoutingProvider(ISQLite3Provider local) : ISQLite3Provider
     public int sqlite3_rekey(sqlite3 db, ReadOnlySpan<byte> key) => FileOf(db).sqlite3_rekey(db, key);
 
     public int sqlite3_rekey_v2(sqlite3 db, utf8z dbname, ReadOnlySpan<byte> key) => FileOf(db).sqlite3_rekey_v2(db, dbname, key);
-
-    public int sqlite3_total_changes(sqlite3 db) => FileOf(db).sqlite3_total_changes(db);
 
     public int sqlite3_limit(sqlite3 db, int id, int newVal) => FileOf(db).sqlite3_limit(db, id, newVal);
 

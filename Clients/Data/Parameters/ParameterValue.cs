@@ -100,7 +100,11 @@ internal static class ParameterValue
         var ms = Math.Floor((day * 86_400_000) + 0.5) - (UnixEpochJulianDay * 86_400_000);
         return ms is >= -62_135_596_800_000 and <= 253_402_300_799_999
             ? new DateTime(DateTime.UnixEpoch.Ticks + ((long)ms * TimeSpan.TicksPerMillisecond))
-            : throw new ArgumentOutOfRangeException(nameof(day), day, "This number is not a Julian day of the years 1 to 9999.");
+            : throw (
+                double.IsFinite(day)
+                    ? new ArgumentOutOfRangeException(nameof(day), day, "This number is not a Julian day of the years 1 to 9999.")
+                    : new InvalidOperationException($"{day} is not a Julian day.")
+            );
     }
 
     private static double JulianDay(DateTime time) =>

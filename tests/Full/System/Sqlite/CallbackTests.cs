@@ -147,7 +147,23 @@ public sealed class CallbackTests : IClassFixture<SharedNode>, IDisposable
         _connection.Execute($"{Script}; INSERT INTO u VALUES (1)");
 
         _connection.Invoking(c => c.ExecuteScalar("SELECT total_changes()")).Should().Throw<SqliteException>().WithMessage("*changes()*");
-        _connection.Invoking(c => sqlite3_total_changes(c.Handle)).Should().Throw<NotSupportedException>();
+    }
+
+    [Fact]
+    public void Counts_of_changed_rows_are_those_of_a_file()
+    {
+        using var plain = ReplicatedFile.Open(_file.PlainPath);
+        const string Script =
+            "CREATE TABLE n (a); INSERT INTO n VALUES (1), (2); CREATE INDEX i ON n (a); BEGIN; UPDATE n SET a = 3 WHERE a = 1; "
+            + "DELETE FROM n WHERE 0; DELETE FROM n WHERE a = 2 RETURNING a; ROLLBACK; SELECT * FROM n; DROP TABLE n";
+
+        Counts(_connection).Should().Equal(Counts(plain));
+
+        static List<(int Rows, int Total)> Counts(SqliteConnection connection)
+        {
+            var before = sqlite3_total_changes(connection.Handle);
+            return [.. Script.Split("; ").Select(sql => (connection.Execute(sql), sqlite3_total_changes(connection.Handle) - before))];
+        }
     }
 
     [Theory]
