@@ -22,9 +22,13 @@ internal static class VectorImport
         return [.. indexes.Where(found => found.Index is { Dimensions: null }).Select(found => found.Name)];
     }
 
-    /// <summary>Whether a line of the integrity check only says that one of these indexes is empty.</summary>
+    /// <summary>
+    /// Whether a line of the integrity check only says that one of these indexes is empty, or that libSQL has duplicated rows of a table
+    /// that the import drops (findings/libsql-vacuum-duplicates-key.sh).
+    /// </summary>
     public static bool IsExpected(string problem, List<string> indexes) =>
-        indexes.Exists(index => problem == $"wrong # of entries in index {index}");
+        indexes.Exists(index => problem == $"wrong # of entries in index {index}")
+        || (indexes.Count > 0 && problem == $"row not in PRIMARY KEY order for {GraphSettings}");
 
     /// <summary>Drops libSQL's tables for these indexes. In a file of another origin, tables with such names belong to the user.</summary>
     public static void DropGraphs(SqliteConnection connection, List<string> indexes)
