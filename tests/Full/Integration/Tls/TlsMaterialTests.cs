@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
+using System.Security.Authentication;
 using DistDb.Data.Core;
 using DistDb.Node.Tls;
 using DistDb.Tests.Support;
@@ -182,11 +183,11 @@ public sealed class TlsMaterialTests : IDisposable
             await accepting;
             return null;
         }
-        catch (CertificateRefusedException e)
+        catch (AuthenticationException e) when (e.GetBaseException() is CertificateRefusedException refusal)
         {
             dialled.Close();
             await accepting.ContinueWith(_ => { }, TaskScheduler.Default);
-            return e.Message;
+            return refusal.Message;
         }
     }
 

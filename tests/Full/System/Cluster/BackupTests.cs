@@ -134,7 +134,7 @@ public sealed class BackupTests : IDisposable
         await File.WriteAllTextAsync(csv, "id\n4\n5,6\n");
         (await RunAsync(ImportTool.Create(), cluster[1], "main", csv, "--table", "people"))
             .Should()
-            .Match<(int, string)>(r => r.Item1 == ExitCode.Failure && r.Item2.Contains("line 3 has 2 fields"));
+            .Match<(int, string)>(r => r.Item1 == ExitCode.Failure && r.Item2.Contains("Line 3 has 2 fields"));
         (await cluster.Master.QueryAsync("SELECT count(*) FROM people")).Scalar.GetInt64().Should().Be(3);
         (await cluster.Master.QueryAsync("SELECT count(*) FROM sqlite_master WHERE name LIKE '%import%'")).Scalar.GetInt64().Should().Be(0);
 

@@ -43,7 +43,7 @@ public sealed class BenchTests
         operations.Select(one => one.GetProperty("operation").GetString()).Should().Equal("insert", "read", "all");
         operations.Should().OnlyContain(one => one.GetProperty("count").GetInt64() > 0 && one.GetProperty("p50_ms").GetDouble() > 0);
         var refused = json.RootElement.GetProperty("errors").GetProperty("overloaded").GetInt64();
-        refused.Should().Be((inserts + 9) / 10);
+        refused.Should().Be((inserts + 9) / 10, "the errors are {0}", json.RootElement.GetProperty("errors"));
         operations[0].GetProperty("count").GetInt64().Should().BeInRange(1, inserts - refused);
         cluster.Nodes[0].Scalar("SELECT count(*) FROM sqlite_master").Should().Be(0);
     }
