@@ -162,7 +162,10 @@ public sealed class CallbackTests : IClassFixture<SharedNode>, IDisposable
         static List<(int Rows, int Total)> Counts(SqliteConnection connection)
         {
             var before = sqlite3_total_changes(connection.Handle);
-            return [.. Script.Split("; ").Select(sql => (connection.Execute(sql), sqlite3_total_changes(connection.Handle) - before))];
+            return
+            [
+                .. Script.Split("; ").Select(sql => (connection.Execute($"{sql};"), sqlite3_total_changes(connection.Handle) - before)),
+            ];
         }
     }
 
