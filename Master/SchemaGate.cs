@@ -37,7 +37,7 @@ internal sealed class SchemaGate(ClusterTopology topology)
 
     /// <summary>Without this hint, the user would follow the advice, and get a refused connection.</summary>
     private string DescribeAbsence() =>
-        IsMaster || topology.ViewOf(topology.Master).Link.IsConnected
+        IsMaster || topology.IsConnected(topology.Master)
             ? ""
             : "This node cannot reach the master now. If it is down, start it, or make another node the master with 'distdb promote'. ";
 }

@@ -99,6 +99,7 @@ internal static class NodeServices
                 Transactions = settings.Replication.Transactions with { Memory = provider.GetRequiredService<MemoryBudget>() },
             },
             settings.Database,
+            settings.Archive,
             provider.GetRequiredService<PeerTransport>(),
             provider.GetRequiredService<IHostApplicationLifetime>(),
             provider.GetRequiredService<ILogger<ClusterNode>>(),
@@ -169,7 +170,7 @@ internal static class NodeServices
         HealthEndpoints.AddChecks(services);
         services.AddSingleton(provider => new MachineMonitor(
             provider.GetRequiredService<LocalDatabases>(),
-            provider.GetRequiredService<NodeMonitor>(),
+            provider.GetRequiredService<INodeMonitor>(),
             provider.GetRequiredService<TokenDirectory>(),
             CertificateExpiryOf(provider.GetRequiredService<TlsStore>()),
             provider.GetRequiredService<MetricStore>().Instruments,
@@ -181,12 +182,13 @@ internal static class NodeServices
         services.AddSingleton<ClusterSamples>();
         services.AddSingleton(provider => new StoredBackups(
             settings.Backups,
-            settings.Replication.Log.Archive,
+            settings.Archive,
             provider.GetRequiredService<ClusterTopology>(),
             provider.GetRequiredService<RequestTimeouts>(),
             provider.GetRequiredService<LocalDatabases>(),
             provider.GetRequiredService<ReadBarrier>(),
-            provider.GetRequiredService<NodeMonitor>(),
+            provider.GetRequiredService<ClusterNode>().Replica.Raft,
+            provider.GetRequiredService<ClusterNode>().Replica.Log,
             provider.GetRequiredService<ClusterNode>().Timelines,
             provider.GetRequiredService<ClusterNode>().AgreedTime,
             provider.GetRequiredService<ClusterNode>().ArchiveAsync,
@@ -213,7 +215,7 @@ internal static class NodeServices
         services.AddHostedService(provider => provider.GetRequiredService<ClusterFeed>());
         if (settings.Backups is { } backups)
         {
-            services.AddSingleton(provider => CreateBackupSchedule(backups, settings.Replication.Log.Archive, provider));
+            services.AddSingleton(provider => CreateBackupSchedule(backups, settings.Archive, provider));
             services.AddHostedService(provider => provider.GetRequiredService<BackupSchedule>());
         }
 
@@ -221,7 +223,7 @@ internal static class NodeServices
         {
             services.AddHostedService(provider => new ClusterRestore(
                 restore,
-                settings.Replication.Log.Archive,
+                settings.Archive,
                 provider.GetRequiredService<ClusterTopology>(),
                 provider.GetRequiredService<LocalDatabases>(),
                 provider.GetRequiredService<TransferFolder>(),

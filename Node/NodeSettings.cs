@@ -1,6 +1,7 @@
 using DistDb.Master;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Status;
+using DistDb.Node.Archive;
 using DistDb.Node.Backups;
 using DistDb.Node.Database;
 using DistDb.Node.Replication;
@@ -49,6 +50,9 @@ internal sealed record NodeSettings
     /// <summary>Scheduled backups; null for none.</summary>
     public BackupScheduleOptions? Backups { get; init; }
 
+    /// <summary>The log archive; null for none.</summary>
+    public LogArchiveOptions? Archive { get; init; }
+
     /// <summary>The backup from which a new cluster starts; null for none.</summary>
     public ClusterRestoreOptions? Restore { get; init; }
 
@@ -67,7 +71,7 @@ internal sealed record NodeSettings
     /// <summary>What <c>distdb doctor</c> checks of these settings.</summary>
     public MachineSettings DescribeMachine()
     {
-        var backupKey = (Backups?.Keys ?? Replication.Log.Archive?.Keys)?.Path;
+        var backupKey = (Backups?.Keys ?? Archive?.Keys)?.Path;
         string?[] secrets = [Secrets.ClusterSecretFile, Secrets.InitialTokenFile, Tls.Files.Key, backupKey];
         return new(DescribeCommon(), OpensPort && !Location.IsLoopback, HasBackupKey: backupKey is not null, [.. secrets.OfType<string>()]);
     }
@@ -79,9 +83,9 @@ internal sealed record NodeSettings
     public IReadOnlyDictionary<string, string> DescribeCommon()
     {
         Dictionary<string, string> common = [];
-        if (Backups is not null || Replication.Log.Archive is not null)
+        if (Backups is not null || Archive is not null)
         {
-            common["--backup-key-file"] = (Backups?.Keys ?? Replication.Log.Archive?.Keys) is { } keys ? $"key {keys.CurrentId}" : "none";
+            common["--backup-key-file"] = (Backups?.Keys ?? Archive?.Keys) is { } keys ? $"key {keys.CurrentId}" : "none";
         }
 
         if (Backups is { } backups)

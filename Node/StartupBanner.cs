@@ -65,7 +65,7 @@ internal static partial class StartupBanner
     /// <summary>The lines about scheduled backups, the archive and the start from a backup.</summary>
     public static IEnumerable<string> DescribeBackups(NodeSettings settings)
     {
-        var (backups, archive, restore) = (settings.Backups, settings.Replication.Log.Archive, settings.Restore);
+        var (backups, archive, restore) = (settings.Backups, settings.Archive, settings.Restore);
         yield return backups is null
             ? "backups     none are scheduled on this node (--backup-to)"
             : $"backups     every {Units.Duration(backups.Interval)} to {backups.Target}; the last {backups.KeptCount} are kept"

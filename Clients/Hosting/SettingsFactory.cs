@@ -137,11 +137,8 @@ internal static class SettingsFactory
             IsReadReplica = options.ReadReplica,
             IsRebuilding = false,
             Tls = LoadTls(options, self),
-            Replication = replication with
-            {
-                Log = replication.Log with { Archive = backups.CheckArchive(location) },
-                StartsFromBackup = restore is not null,
-            },
+            Archive = backups.CheckArchive(location),
+            Replication = replication with { StartsFromBackup = restore is not null },
             Http = http,
             Database = database,
             Secrets = new(

@@ -5,9 +5,11 @@ using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Disk;
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Maintenance;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Status;
+using DistDb.Node.Storage;
 
 namespace DistDb.Node.Backups;
 
@@ -24,7 +26,8 @@ internal sealed class StoredBackups(
     RequestTimeouts timeouts,
     LocalDatabases local,
     ReadBarrier barrier,
-    NodeMonitor monitor,
+    RaftLoop raft,
+    RaftStorage log,
     TimelineGuard timelines,
     TimeProvider agreedTime,
     Func<Raft.LogIndex, CancellationToken, Task> archiveAsync,
@@ -104,7 +107,7 @@ internal sealed class StoredBackups(
             return Refuse(FailureCode.NotReady, "The master is still replaying its log; try again in a moment");
         }
 
-        var end = new LogEnd(own.Id, monitor.View.CommitIndex.Value, nowMs);
+        var end = new LogEnd(own.Id, raft.CommitIndex.Value, nowMs);
         if (target is { } wanted)
         {
             // An undo usually follows its mistake by seconds, long before the archive's interval is over.
@@ -208,7 +211,7 @@ internal sealed class StoredBackups(
     private bool IsOfRival(BackupDescription result, Timeline own, LogEnd end) =>
         own.Log.Any(part => part.Timeline.Id == result.TimelineId)
         && (
-            result.Index > Math.Max(end.Index, monitor.View.LastLogIndex.Value)
+            result.Index > Math.Max(end.Index, log.LastIndex.Value)
             || LastWrite.Differ(result.LastWrite, timelines.LastWriteAt(result.Index))
         );
 }

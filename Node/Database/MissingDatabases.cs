@@ -7,18 +7,6 @@ using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database;
 
-/// <summary>Why a node has no file of a database.</summary>
-/// <param name="Reason">What was wrong with the file, as a sentence.</param>
-/// <param name="QuarantineFolder">The directory to which the file was moved; null if there was no file.</param>
-internal sealed record MissingFile(string Reason, string? QuarantineFolder)
-{
-    /// <summary>Whether the file was intact, but this node has skipped entries that change it, or never had the file.</summary>
-    public bool IsOutdated { get; init; }
-
-    /// <summary>Whether the file was intact, but this node lacked the staged file for a restore of the database.</summary>
-    public bool HasMissedRestore { get; init; }
-}
-
 /// <summary>
 /// Tracks the databases that exist in the cluster, but for which this node has no file (ADR 44). Their entries are skipped until a copy is
 /// installed. On disk, only the absence of the file marks them. While the subdirectory <c>outdated</c> exists, an absent file is not a sign

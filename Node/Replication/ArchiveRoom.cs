@@ -1,6 +1,7 @@
 using DistDb.Node.Archive;
 using DistDb.Node.Database;
 using DistDb.Node.Disk;
+using DistDb.Node.Replication.Writes;
 using DistDb.Node.Storage;
 
 namespace DistDb.Node.Replication;
@@ -11,7 +12,7 @@ namespace DistDb.Node.Replication;
 /// Thread safe, except for <see cref="Measure"/>.
 /// </summary>
 /// <param name="archiveDisk">The account of the archive's directory.</param>
-internal sealed class ArchiveRoom(LogArchiveOptions options, RaftStorage log, DatabaseSet databases, DiskAccount archiveDisk)
+internal sealed class ArchiveRoom(LogArchiveOptions options, RaftStorage log, DatabaseSet databases, DiskAccount archiveDisk) : IArchiveRoom
 {
     /// <summary>The approximate overhead of an entry and its row in a segment, in addition to a write's statements.</summary>
     private const int EntryBytes = 200;
@@ -41,11 +42,6 @@ internal sealed class ArchiveRoom(LogArchiveOptions options, RaftStorage log, Da
     /// <summary>The bytes of all writes so far. Pass it to <see cref="NoteCopied"/> once the archive has copied the log.</summary>
     public long TakenBytes => Interlocked.Read(ref _takenBytes);
 
-    /// <summary>On the leader, counts a write that is about to be proposed.</summary>
-    /// <param name="logBytes">The size of its statements.</param>
-    /// <param name="use"><see cref="DiskUse.Cleanup"/> if it only deletes.</param>
-    /// <param name="follower">See <see cref="DiskMonitor.FollowerRoom"/>.</param>
-    /// <returns>Why the write must be refused, or null.</returns>
     public DiskFullException? Take(string database, long logBytes, DiskUse use, DiskRoom? follower)
     {
         var own = log.Disk.Room;

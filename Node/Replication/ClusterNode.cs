@@ -1,3 +1,4 @@
+using DistDb.Node.Archive;
 using DistDb.Node.Database;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
@@ -5,6 +6,7 @@ using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Maintenance;
 using DistDb.Node.Replication.Members;
 using DistDb.Node.Replication.Monitoring;
+using DistDb.Node.Replication.Offline;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Status;
 using DistDb.Node.Replication.Transactions;
@@ -48,6 +50,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         ClusterSettings cluster,
         ReplicationOptions options,
         DatabaseOptions databaseOptions,
+        LogArchiveOptions? archive,
         IPeerTransport transport,
         IHostApplicationLifetime lifetime,
         ILogger<ClusterNode> logger,
@@ -57,7 +60,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         instruments ??= new();
         Folder = folder;
         var (runtime, time) = (_runtime = options.Runtime, options.Runtime.Time);
-        var replica = _replica = new(folder, cluster, options, databaseOptions, transport, instruments, logger);
+        var replica = _replica = new(folder, cluster, options, databaseOptions, archive, transport, instruments, logger);
         _loops = new(replica, transport, options.TransferTimeout, runtime, lifetime, logger);
         var (databases, health, availability) = (replica.Databases, replica.Health, replica.Availability);
         var (raft, pending, applied, scheduler) = (replica.Raft, replica.Pending, replica.Applied, replica.Scheduler);
@@ -77,7 +80,9 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             recorder,
             logger
         );
-        Offline = new(replica, Writes, folder.TransferPath, options, logger);
+        var (outbox, stopping) = (replica.Outbox, replica.State.Stopping);
+        var copies = new TentativeCopies(folder.TransferPath, outbox, databases, replica.Pinner, Position, runtime, logger, stopping);
+        Offline = new(outbox, copies, databases, raft, applied, Authority, availability, Barrier, Writes, options, logger, stopping);
 
         // Reads
         var guard = new ReadGuard(databases, replica.Repair, health, replica.Damage, Offline.Copies, availability);
@@ -140,40 +145,6 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             logger
         );
 
-        // Whole databases
-        TransferFolder = new(folder, logger);
-        var sources = new SourceConfirmation(databases, replica.Directory, replica.Copies, replica.Verifier, availability);
-        Backups = new(Timeouts, databases, replica.Pinner, Barrier, applied, Authority, availability, health, sources, Timelines, runtime)
-        {
-            IsCatchingUp = () => Readiness!.IsCatchingUp,
-        };
-        Loader = new(
-            options.Writes.ResendInterval,
-            databases,
-            pending,
-            applied,
-            Writes,
-            _sqlite,
-            availability,
-            replica.Holdings.MayBeAtPeer,
-            runtime,
-            logger
-        );
-        Templates = new(TransferFolder, databases, applied, Barrier, Writes, Backups, Loader, availability, runtime);
-        Moves = new(
-            options.RequestTimeout,
-            databases,
-            applied,
-            Authority,
-            replica.Pinner,
-            Barrier,
-            Writes,
-            Transactions,
-            Loader,
-            sources,
-            runtime
-        );
-
         // Status
         var progress = new ReplicaProgress(
             databases,
@@ -202,12 +173,45 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         );
         _readinessLog = new(Readiness, databases, raft, scheduler, Position, replica.Receiver, time, logger);
         Activity = new(_runningReads, pending, Transactions, replica.Writes, statements);
-        Monitor = new(replica, Readiness, meter, options, transport);
+        Monitor = new NodeMonitor(replica, Readiness, meter, options, transport);
+
+        // Whole databases
+        TransferFolder = new(folder, logger);
+        var sources = new SourceConfirmation(databases, replica.Directory, replica.Copies, replica.Verifier, availability);
+        Backups = new(Timeouts, databases, replica.Pinner, Barrier, applied, Authority, availability, health, sources, Timelines, runtime)
+        {
+            IsCatchingUp = () => Readiness.IsCatchingUp,
+        };
+        Loader = new(
+            options.Writes.ResendInterval,
+            databases,
+            pending,
+            applied,
+            Writes,
+            _sqlite,
+            availability,
+            replica.Holdings.MayBeAtPeer,
+            runtime,
+            logger
+        );
+        Templates = new(TransferFolder, databases, applied, Barrier, Writes, Backups, Loader, availability, runtime);
+        Moves = new(
+            options.RequestTimeout,
+            databases,
+            applied,
+            Authority,
+            replica.Pinner,
+            Barrier,
+            Writes,
+            Transactions,
+            Loader,
+            sources,
+            runtime
+        );
     }
 
     public NodeId Id => _replica.Id;
 
-    /// <summary>Only for the simulator, which checks the promises of a node against its state.</summary>
     public Replica Replica => _replica;
 
     public ClusterTopology Topology => _replica.Topology;
@@ -270,7 +274,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
 
     public NodeActivity Activity { get; }
 
-    public NodeMonitor Monitor { get; }
+    public INodeMonitor Monitor { get; }
 
     /// <summary>Completes when the node has stopped, for any reason; null before its start.</summary>
     public Task? Execution { get; private set; }
@@ -327,7 +331,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         _catchUp.Sweep();
         _trips.Sweep();
         Tokens.Sweep();
-        Offline.Sweep(Readiness.IsUpToDate);
+        Offline.Sweep(Readiness.IsUpToDate, database => _replica.Health.CanServe(database) && !_replica.Disks.Room.IsStalled);
         Loader.Sweep(Readiness.IsUpToDate && Topology.Master == Id);
         _protocol.Sweep(Readiness.IsReady);
         _sqlite.Sweep(Readiness.IsReady);

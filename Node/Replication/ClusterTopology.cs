@@ -54,6 +54,8 @@ internal sealed class ClusterTopology(
     /// <summary>Whether a node never votes, as it reported when it last connected.</summary>
     public bool IsReadReplica(NodeId node) => node == Self ? isReadReplica : transport.IdentityOf(node) is { IsReadReplica: true };
 
+    public bool IsConnected(NodeId peer) => transport.StateOf(peer).IsConnected;
+
     /// <summary>A peer's state as this node sees it.</summary>
     public PeerView ViewOf(NodeId peer) => new(transport.StateOf(peer), reports.StatusOf(peer));
 

@@ -1,4 +1,3 @@
-using DistDb.Node.Archive;
 using DistDb.Node.Settings;
 using DistDb.Node.Storage;
 
@@ -18,9 +17,6 @@ internal sealed record LogOptions
 
     /// <summary>Settings of the log on disk.</summary>
     public RaftStorageOptions Storage { get; init; } = new();
-
-    /// <summary>Where to archive the log; null for no archive. Default null.</summary>
-    public LogArchiveOptions? Archive { get; init; }
 
     /// <summary>While a node catches up, the log may grow to this many times its usual size.</summary>
     public const int KeptTails = 4;

@@ -9,6 +9,7 @@ using DistDb.Node.Storage;
 namespace DistDb.Node.Replication;
 
 /// <summary>Decides how much of the log is kept after the databases have stored its effects (ADR 44). Thread safe.</summary>
+/// <param name="archivedIndex">Returns the last entry that the log archive has copied; null without an archive.</param>
 internal sealed partial class LogRetention(
     LogOptions options,
     RaftStorage log,
@@ -16,7 +17,7 @@ internal sealed partial class LogRetention(
     DatabaseSet databases,
     MemberHoldings holdings,
     CopyRequests requests,
-    LogArchiving? archiver,
+    Func<LogIndex?> archivedIndex,
     TimeProvider time,
     ILogger logger
 )
@@ -62,7 +63,7 @@ internal sealed partial class LogRetention(
             [
                 _checkpoint,
                 dispensable,
-                archiver?.ArchivedIndex,
+                archivedIndex(),
                 requests.KeepLogAfter(log.EntryBytes, graceBytes, log.BaseIndex),
                 hasGrace ? holdings.CatchUpFrom : null,
             ];

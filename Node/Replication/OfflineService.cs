@@ -1,40 +1,48 @@
-using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Platform;
+using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Offline;
+using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Replication;
 
 /// <summary>Connects the parts for offline writes with each other and with the replica (ADR 39). Thread safe.</summary>
-[SuppressMessage("Design", "CA1001", Justification = "ClusterNode disposes the copies after its loops; the container would do it earlier.")]
 internal sealed class OfflineService
 {
-    private readonly Replica _replica;
+    private readonly DatabaseSet _databases;
+    private readonly RaftLoop _raft;
+    private readonly AppliedState _applied;
+    private readonly Authority _authority;
+    private readonly NodeAvailability _availability;
+    private readonly ReadBarrier _barrier;
     private readonly WriteService _writes;
-
+    private readonly CancellationToken _stopping;
     private readonly TimeProvider _time;
     private readonly OutboxSubmitter _submitter;
     private readonly EntrySeeds _seeds;
     private volatile bool _isUpToDate;
 
-    /// <param name="copyFolder">The directory for tentative copies.</param>
-    public OfflineService(Replica replica, WriteService writes, string copyFolder, ReplicationOptions options, ILogger logger)
+    public OfflineService(
+        Outbox outbox,
+        TentativeCopies copies,
+        DatabaseSet databases,
+        RaftLoop raft,
+        AppliedState applied,
+        Authority authority,
+        NodeAvailability availability,
+        ReadBarrier barrier,
+        WriteService writes,
+        ReplicationOptions options,
+        ILogger logger,
+        CancellationToken stopping
+    )
     {
-        (_replica, _writes, _time, Options) = (replica, writes, options.Runtime.Time, options.Offline);
-        _seeds = new(options.Runtime);
-        Copies = new(
-            copyFolder,
-            Outbox,
-            replica.Databases,
-            replica.Pinner,
-            replica.Position,
-            options.Runtime,
-            logger,
-            replica.State.Stopping
-        );
+        (Outbox, Copies, _databases, _raft, _applied, _authority) = (outbox, copies, databases, raft, applied, authority);
+        (_availability, _barrier, _writes, _stopping) = (availability, barrier, writes, stopping);
+        (_time, Options, _seeds) = (options.Runtime.Time, options.Offline, new(options.Runtime));
         Outbox.Rearranged += Copies.Invalidate;
         Writer = new(Outbox, this, Options, options.Runtime);
         _submitter = new(Outbox, this, Options, options.RequestTimeout, options.Runtime, logger);
@@ -45,7 +53,7 @@ internal sealed class OfflineService
     public OfflineOptions Options { get; }
 
     /// <inheritdoc cref="Offline.Outbox"/>
-    public Outbox Outbox => _replica.Outbox;
+    public Outbox Outbox { get; }
 
     /// <inheritdoc cref="OfflineWriter"/>
     public OfflineWriter Writer { get; }
@@ -54,30 +62,31 @@ internal sealed class OfflineService
     public TentativeCopies Copies { get; }
 
     /// <summary>Whether this node knows a leader, and is not itself a leader that lacks a majority.</summary>
-    public bool HasLeader => _replica.Raft is { Leadership.Leader: not null, LacksMajority: false };
+    public bool HasLeader => _raft is { Leadership.Leader: not null, LacksMajority: false };
 
     /// <summary>Whether this node knows a leader and has caught up, so that it knows the current tokens.</summary>
     public bool IsUpToDate => _isUpToDate;
 
     /// <summary>Why this node serves no clients, or null.</summary>
-    public Failure? Refusal => _replica.Availability.Refusal(DatabaseName.Cluster);
+    public Failure? Refusal => _availability.Refusal(DatabaseName.Cluster);
 
     /// <summary>
     /// Distinguishes a database from earlier ones with its name, and from those of other clusters. It describes this node's replica, so the
     /// id also changes when the replica first receives the database.
     /// </summary>
-    public string IdOf(string database) => $"{_replica.Applied.ClusterId:N}/{_replica.Databases.CreationOf(database) ?? 0}";
+    public string IdOf(string database) => $"{_applied.ClusterId:N}/{_databases.CreationOf(database) ?? 0}";
 
     /// <summary>Called every few dozen milliseconds.</summary>
     /// <param name="isUpToDate">Whether this node knows a leader, and has nearly caught up.</param>
+    /// <param name="mayCopy">Whether a database's file and the disk allow a tentative copy.</param>
     /// <exception cref="StorageFailedException">The outbox cannot be written: the node must stop.</exception>
-    public void Sweep(bool isUpToDate)
+    public void Sweep(bool isUpToDate, Func<string, bool> mayCopy)
     {
         _isUpToDate = isUpToDate;
-        Outbox.ForgetDropped(_replica.Databases.Names);
+        Outbox.ForgetDropped(_databases.Names);
         Writer.Sweep();
         _submitter.Sweep();
-        Copies.Sweep(Writer.IsCutOff, database => _replica.Health.CanServe(database) && !_replica.Disks.Room.IsStalled);
+        Copies.Sweep(Writer.IsCutOff, mayCopy);
     }
 
     /// <summary>Returns a seed for the random numbers of a write.</summary>
@@ -113,9 +122,9 @@ internal sealed class OfflineService
         Func<WriteResult.Tentative, WriteResult> keep
     )
     {
-        var (deadline, authority) = (_time.DeadlineAfter(timeout), _replica.Authority);
-        var refusal = await _replica.Barrier.WaitAsync(write.Database, default, deadline, CancellationToken.None);
-        var asOf = authority.CreationOf(write.Database);
+        var deadline = _time.DeadlineAfter(timeout);
+        var refusal = await _barrier.WaitAsync(write.Database, default, deadline, CancellationToken.None);
+        var asOf = _authority.CreationOf(write.Database);
         if ((refusal ?? Refuse()?.Failure) is { } failure)
         {
             return new WriteResult.NotDone(failure);
@@ -126,7 +135,7 @@ internal sealed class OfflineService
             ? result
             : Refuse() ?? result;
 
-        WriteResult.NotDone? Refuse() => authority.Check(write.Caller, write.Database, asOf) is { } ended ? new(ended) : null;
+        WriteResult.NotDone? Refuse() => _authority.Check(write.Caller, write.Database, asOf) is { } ended ? new(ended) : null;
     }
 
     /// <summary>
@@ -141,7 +150,7 @@ internal sealed class OfflineService
             return result;
         }
 
-        var stored = _replica.Raft.StoreCommitIndexAsync().WaitAsync(_replica.State.Stopping);
+        var stored = _raft.StoreCommitIndexAsync().WaitAsync(_stopping);
         await stored.SuppressThrowing();
         return stored.IsCompletedSuccessfully
             ? result
@@ -156,7 +165,7 @@ internal sealed class OfflineService
     /// <summary>See <see cref="Outbox.FindLoss"/>. A replica that lacks a database may also be behind, or wait for a copy.</summary>
     private OfflineConflict? FindLoss(string database, string id)
     {
-        var (databases, cluster) = (_replica.Databases, _replica.Applied.ClusterId);
+        var (databases, cluster) = (_databases, _applied.ClusterId);
         if (id.Split('/') is not [var ownCluster, var number] || !long.TryParse(number, CultureInfo.InvariantCulture, out var creation))
         {
             return null;
@@ -167,7 +176,7 @@ internal sealed class OfflineService
             _ when creation == 0 || cluster == Guid.Empty => false,
 
             // The writes to a moved database become conflicts that report the new address, and that their own tokens can still see.
-            _ when _replica.Authority.CheckMove(database) is { Code: FailureCode.Moved } => false,
+            _ when _authority.CheckMove(database) is { Code: FailureCode.Moved } => false,
             { } current when ownCluster != cluster.ToString("N") => current != creation,
             _ => databases.IsDroppedAfter(database, creation),
         };

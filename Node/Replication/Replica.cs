@@ -1,3 +1,4 @@
+using DistDb.Node.Archive;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Disk;
@@ -49,6 +50,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
         ClusterSettings cluster,
         ReplicationOptions options,
         DatabaseOptions databaseOptions,
+        LogArchiveOptions? archive,
         IPeerTransport transport,
         NodeInstruments instruments,
         ILogger logger
@@ -112,6 +114,29 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             };
             Locks = new(options.Writes.ResendInterval, State, runtime, Availability.DescribeQuorum, () => Disks.IsHanging, Send);
 
+            // Copies from other nodes
+            Receiver = new(
+                folder.SnapshotPath,
+                transport.Send,
+                peer => transport.PartsOf(peer).Snapshots,
+                peer => transport.StateOf(peer).IsConnected,
+                LogSnapshotProblem,
+                runtime,
+                instruments
+            );
+            Receiver.Clear();
+            Requests = new(
+                Databases,
+                Position,
+                Health,
+                Receiver,
+                new CopyTurns(Health, Directory, Reports, Availability.HasAlarm, time, logger),
+                new SnapshotDeferral(cluster.IsReadReplica, time),
+                time
+            );
+            Receiver.Received += Requests.OnReceived;
+            RepairReporter = new(Health, Requests, logger);
+
             // Content
             var local = new LocalComparisons(
                 Databases,
@@ -119,7 +144,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Log.LastIndex,
                 Copies,
                 Health,
-                () => RepairReporter!.FindObstacle(),
+                RepairReporter.FindObstacle,
                 Send,
                 runtime,
                 LogVerifyProblem
@@ -137,12 +162,6 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             Verifier = new(Id, options.Maintenance, Databases, Position, local, verifications, runtime, logger);
             Clock = new(Id, Directory, transport, Databases.Time, time);
             Timelines = new(Applied, _copy, Log, Position, Raft, Pending, Timeouts, Clock, runtime, logger);
-            Archiver = options.Log.Archive is { } archive
-                ? new(folder, archive, Log, Databases, FindArchivable, Timelines, runtime, logger)
-                : null;
-
-            // The archive waits neither for deferred entries, nor for a database that a bug has stopped.
-            LogIndex FindArchivable() => LogIndex.Max(Scheduler!.Reached, Position.AppliedOf(lane: null));
 
             // Lanes
             var queue = new WriteQueue(options.Writes, time, Pending.Dropped);
@@ -153,34 +172,19 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Log.Disk,
                 time
             );
-            var host = new LaneHost(Databases, Applied, local, name => Verdicts!.IsDoubted(name), () => Workers!.StartWorker());
-            var parallelMax = Math.Max(WriteWorkers.ParallelMin, runtime.ProcessorCount);
+            var doubts = new Doubts(Databases, time);
+            var host = new LaneHost(Databases, Applied, local, doubts);
+            var parallelMax = Math.Max(WorkerPool.ParallelMin, runtime.ProcessorCount);
             var resumptions = new ResumptionWait(() => Directory.Peers.Where(peer => transport.StateOf(peer).IsReachable), time);
             Scheduler = new(queue, Pending, Position, Health, resumptions, Log, checkpoints, host, parallelMax, time);
             Pinner = new(Databases, Scheduler, Position, options.RequestTimeout, time);
 
+            // The archive waits neither for deferred entries, nor for a database that a bug has stopped.
+            LogIndex FindArchivable() => LogIndex.Max(Scheduler.Reached, Position.AppliedOf(lane: null));
+            Archiver = archive is null ? null : new(folder, archive, Log, Databases, FindArchivable, Timelines, runtime, logger);
+
             // Repair
-            Receiver = new(
-                folder.SnapshotPath,
-                transport.Send,
-                peer => transport.PartsOf(peer).Snapshots,
-                peer => transport.StateOf(peer).IsConnected,
-                snapshot => Requests!.OnReceived(snapshot),
-                LogSnapshotProblem,
-                runtime,
-                instruments
-            );
-            Receiver.Clear();
-            Requests = new(
-                Databases,
-                Position,
-                Health,
-                Receiver,
-                new CopyTurns(Health, Directory, Reports, Availability.HasAlarm, time, logger),
-                new SnapshotDeferral(cluster.IsReadReplica, time),
-                Scheduler.Install,
-                time
-            );
+            Requests.Due += Scheduler.Install;
             _handover = new(options, Health, Raft, Preference, logger);
             Repair = new(
                 folder,
@@ -199,10 +203,20 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             );
             Damage = new(Id, Databases, Files.Disk, Health, Repair, Verifier, Directory, transport, Reports, time);
             Holdings = new(cluster.IsReadReplica, transport, Log, Raft, Databases, Directory, Reports, Health);
-            Verdicts = new(Databases, Position, Applied, Directory, Reports, Verifier, alarm => Submit(alarm, default), runtime, logger);
+            Verdicts = new(
+                Databases,
+                Position,
+                Applied,
+                Directory,
+                Reports,
+                Verifier,
+                doubts,
+                alarm => Submit(alarm, default),
+                runtime,
+                logger
+            );
             Verifier.Finished += new VerificationReporter(Id, Repair, instruments, logger).OnVerified;
             Verifier.Finished += (result, _) => Verdicts.OnVerified(result);
-            RepairReporter = new(Health, Requests, logger);
             var source = new SnapshotSource(
                 Databases,
                 Log,
@@ -218,7 +232,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
 
             // The leader's writes
             var clock = Clock;
-            _retention = new(options.Log, Log, Raft, Databases, Holdings, Requests, Archiver, time, logger);
+            _retention = new(options.Log, Log, Raft, Databases, Holdings, Requests, () => Archiver?.ArchivedIndex, time, logger);
             var stopped = new CancellationTokenSource();
             Runner = new(
                 Id,
@@ -249,7 +263,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 logger,
                 stopped.Token
             );
-            Writes = new(Log, queue, Scheduler, lockTable, resumptions, Send, Authority, Disks, _retention);
+            Writes = new(Log, queue, Scheduler, lockTable, resumptions, Send, Authority, Disks);
             var admission = new WriteAdmission(Id, Databases, Raft, Applied, Authority, Damage, Disks, Archiver?.Room, Clock);
             var batches = new BatchExecutor(
                 Databases,
@@ -291,6 +305,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 errors
             );
             Workers = new(Scheduler, steps, Raft, Log.Disk, runtime, stopped);
+            Scheduler.WorkerWanted += Workers.StartWorker;
             if (Databases.IsOpen)
             {
                 lanes.Resume(known: Raft.CommitIndex, hasSkipped: false);
@@ -318,7 +333,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 time
             )
             {
-                IsDoubted = Verdicts.IsDoubted,
+                IsDoubted = doubts.Contains,
             };
 
             // Members
@@ -501,7 +516,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
         }
 
         Preference.Sweep(Raft.CommitIndex, Scheduler.Reached);
-        Writes.Sweep();
+        Writes.Sweep(_retention.TailBytes);
         Locks.Sweep();
         _memberRequests.Sweep();
         _memberManager.Sweep();

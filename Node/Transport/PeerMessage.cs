@@ -177,6 +177,9 @@ internal sealed record SnapshotChunkRequest(ulong Id, long Number) : PeerMessage
 /// <summary>A part of a snapshot; empty if the sender no longer has the snapshot.</summary>
 internal sealed record SnapshotChunk(ulong Id, long Number, ReadOnlyMemory<byte> Bytes) : PeerMessage
 {
+    /// <summary>Large enough for a gigabyte in a few thousand messages, and small enough not to delay others on the connection.</summary>
+    public const int BytesMax = 256 << 10;
+
     /// <summary>Its position in the file, in bytes.</summary>
     public long Offset { get; init; }
 

@@ -46,11 +46,7 @@ internal sealed class NodeOptions
         var (http, replication, database) = _tuning.Read(parsed);
         var backups = _backups.Read(parsed);
         var restore = backups.CheckRestore();
-        replication = replication with
-        {
-            Log = replication.Log with { Archive = backups.CheckArchive(location) },
-            StartsFromBackup = restore is not null,
-        };
+        var archive = backups.CheckArchive(location);
         var join = _join.ReadAddresses(parsed, location);
         var statefulSet = _join.ReadStatefulSet(parsed, location);
         var schedule = backups.CheckBackups();
@@ -68,9 +64,10 @@ internal sealed class NodeOptions
             Secrets = secrets,
             Tls = tls,
             Http = http,
-            Replication = replication,
+            Replication = replication with { StartsFromBackup = restore is not null },
             Database = database,
             Backups = schedule,
+            Archive = archive,
             Restore = restore,
             LogFormat = logFormat,
             LogLevel = logLevel,

@@ -23,15 +23,9 @@ public sealed class ArchiveTests : IDisposable
     public async Task The_log_is_archived_before_compaction_and_can_restore_a_database()
     {
         File.WriteAllText(Folder, "a file in the folder's place");
-        await using var cluster = await ScenarioCluster.StartAsync(node =>
-            ScenarioCluster.Options with
-            {
-                Log = ScenarioCluster.Options.Log with
-                {
-                    TailEntriesMax = 10,
-                    Archive = node == 1 ? new(Folder, TimeSpan.FromMilliseconds(100)) : null,
-                },
-            }
+        await using var cluster = await ScenarioCluster.StartAsync(
+            _ => ScenarioCluster.Options with { Log = ScenarioCluster.Options.Log with { TailEntriesMax = 10 } },
+            archives: OnNode1
         );
         await InsertAsync(cluster, "first", 30);
         await cluster.UntilAsync(() => cluster[2].Monitor.View.FirstLogIndex.Value > 1, "a node without an archive cuts its log");
@@ -86,10 +80,7 @@ public sealed class ArchiveTests : IDisposable
     [InlineData(true)]
     public async Task A_restore_passes_a_repair_but_not_an_operators_choice(bool isChosen)
     {
-        var archiving = ScenarioCluster.Options.Log with { Archive = new(Folder, TimeSpan.FromMilliseconds(100)) };
-        await using var cluster = await ScenarioCluster.StartAsync(node =>
-            node == 1 ? ScenarioCluster.Options with { Log = archiving } : ScenarioCluster.Options
-        );
+        await using var cluster = await ScenarioCluster.StartAsync(archives: OnNode1);
         await TenantCluster.CreateAsync(cluster, "a");
         await cluster[1].Backups.BackUpAsync("a", isStrong: true, _place.FullName, default);
         await cluster.SettleAsync();
@@ -125,11 +116,7 @@ public sealed class ArchiveTests : IDisposable
     [InlineData("UPDATE t SET n = length(?)", 500_000, 20_000_000)]
     public async Task A_tenant_that_fills_the_disk_never_keeps_its_neighbour_from_writing(string sql, int bytes, int neighbourBytes)
     {
-        LogArchiveOptions? archive = null;
-        await using var cluster = await ScenarioCluster.StartAsync(
-            _ => ScenarioCluster.Options with { Log = ScenarioCluster.Options.Log with { Archive = archive } },
-            size: 1
-        );
+        await using var cluster = await ScenarioCluster.StartAsync(size: 1);
         await TenantCluster.CreateAsync(cluster, "hostile");
         for (var written = 0; written < neighbourBytes; written += 1_000_000)
         {
@@ -137,7 +124,7 @@ public sealed class ArchiveTests : IDisposable
         }
 
         var shared = Path.Combine(cluster.FolderOf(0).Path, "shared");
-        archive = new(Path.Combine(shared, "log"), LogArchiveOptions.DefaultInterval) { BackupFolder = shared };
+        cluster.Machines[0].Archive = new(Path.Combine(shared, "log"), LogArchiveOptions.DefaultInterval) { BackupFolder = shared };
         await TenantCluster.StopAllAsync(cluster, node => cluster.Machines[node].Disk.CapacityBytes = 96 << 20);
         await TenantCluster.StartAllAsync(cluster);
         var statement = ScenarioCluster.Sql(sql, SqlValue.From(new string('x', bytes)));
@@ -157,6 +144,8 @@ public sealed class ArchiveTests : IDisposable
             (neighbour as WriteResult.NotDone)?.Failure.Detail.Should().BeNull($"the tenant was refused {refusedCount} times");
         }
     }
+
+    private LogArchiveOptions? OnNode1(int node) => node == 1 ? new(Folder, TimeSpan.FromMilliseconds(100)) : null;
 
     private static async Task InsertAsync(ScenarioCluster cluster, string prefix, int count)
     {

@@ -1,4 +1,5 @@
 using DistDb.Data.Core;
+using DistDb.Node.Archive;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
@@ -59,10 +60,11 @@ internal sealed class ScenarioCluster : SimulatedCluster
         Func<int, ReplicationOptions>? options = null,
         int size = 3,
         DatabaseOptions? databases = null,
-        bool hasExtension = false
+        bool hasExtension = false,
+        Func<int, LogArchiveOptions?>? archives = null
     )
     {
-        var cluster = await FormAsync(options, size, databases, hasExtension);
+        var cluster = await FormAsync(options, size, databases, hasExtension, archives);
         (await cluster[0].WriteAsync("main", [Sql("CREATE TABLE w(token TEXT NOT NULL, k INTEGER UNIQUE)")], false, null, default))
             .Should()
             .BeOfType<WriteResult.Done>();
@@ -75,7 +77,8 @@ internal sealed class ScenarioCluster : SimulatedCluster
         Func<int, ReplicationOptions>? options,
         int size = 3,
         DatabaseOptions? databases = null,
-        bool hasExtension = false
+        bool hasExtension = false,
+        Func<int, LogArchiveOptions?>? archives = null
     )
     {
         var shared = databases ?? new();
@@ -84,6 +87,7 @@ internal sealed class ScenarioCluster : SimulatedCluster
         );
         for (var node = 0; node < size; node++)
         {
+            cluster.Machines[node].Archive = archives?.Invoke(node);
             await cluster.StartAsync(node);
         }
 

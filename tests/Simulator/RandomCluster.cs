@@ -202,7 +202,7 @@ internal sealed class RandomCluster : SimulatedCluster
         var options = Settings.Replication with { Log = Settings.Replication.Log with { Storage = Promises.LogOptionsOf(machine) } };
         if (Settings.Archives)
         {
-            options = options with { Log = options.Log with { Archive = new(ArchiveOf(machine), TimeSpan.FromSeconds(3)) } };
+            machine.Archive = new(ArchiveOf(machine), TimeSpan.FromSeconds(3));
         }
 
         if (Settings.BeginsPostponed && machine.Id == 0 && SetUpAt == LogIndex.Zero)

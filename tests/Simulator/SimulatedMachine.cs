@@ -1,3 +1,4 @@
+using DistDb.Node.Archive;
 using DistDb.Node.Database;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Members;
@@ -46,6 +47,9 @@ internal sealed class SimulatedMachine : IDisposable
 
     /// <summary>The node that is stopping in an orderly way, or null. It accepts no requests, but still stores log entries.</summary>
     public ClusterNode? StoppingNode { get; private set; }
+
+    /// <summary>The log archive of the processes that start from now on; null for none.</summary>
+    public LogArchiveOptions? Archive { get; set; }
 
     /// <summary>Completes when the last process has ended, and its files can be used.</summary>
     public Task Ended { get; private set; } = Task.CompletedTask;

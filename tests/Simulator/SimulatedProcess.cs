@@ -47,7 +47,7 @@ internal sealed class SimulatedProcess(SimulatedMachine machine, SimulatedRuntim
         SimulatedTransport transport
     )
     {
-        var node = Node = new(folder, cluster, options with { Runtime = runtime }, databases, transport, this, this);
+        var node = Node = new(folder, cluster, options with { Runtime = runtime }, databases, machine.Archive, transport, this, this);
         _ = node.StartAsync(CancellationToken.None);
         _reporter = runtime.Time.CreateTimer(_ => node.Monitor.Report(default), null, _reportInterval, _reportInterval);
         transport.IsListening = true;

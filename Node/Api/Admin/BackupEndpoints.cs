@@ -32,7 +32,7 @@ internal sealed class BackupEndpoints(
     TransferFolder transferFolder,
     DatabaseBackups backupMaker,
     DatabaseLoader loader,
-    NodeMonitor monitor,
+    INodeMonitor monitor,
     SchemaGate schema,
     TokenDirectory tokens,
     NodeProxy proxy,

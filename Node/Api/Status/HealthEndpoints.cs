@@ -31,7 +31,7 @@ internal static class HealthEndpoints
         foreach (var path in (string[])["/health/live", "/health"])
         {
             routes
-                .MapGet(path, (HttpContext context, HealthCheckService checks, NodeMonitor monitor) =>
+                .MapGet(path, (HttpContext context, HealthCheckService checks, INodeMonitor monitor) =>
                     AnswerAsync(Live, context, checks, monitor)
                 )
                 .Accepts("verbose")
@@ -39,14 +39,14 @@ internal static class HealthEndpoints
         }
 
         routes
-            .MapGet("/health/ready", (HttpContext context, HealthCheckService checks, NodeMonitor monitor) =>
+            .MapGet("/health/ready", (HttpContext context, HealthCheckService checks, INodeMonitor monitor) =>
                 AnswerAsync(Ready, context, checks, monitor)
             )
             .Accepts("verbose")
             .IsOpenToAll();
     }
 
-    private static async Task<IResult> AnswerAsync(string what, HttpContext context, HealthCheckService checks, NodeMonitor monitor)
+    private static async Task<IResult> AnswerAsync(string what, HttpContext context, HealthCheckService checks, INodeMonitor monitor)
     {
         var report = await checks.CheckHealthAsync(c => c.Tags.Contains(what), context.RequestAborted);
         var isGood = report.Status == HealthStatusOf.Good;

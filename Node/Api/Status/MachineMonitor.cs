@@ -13,7 +13,7 @@ namespace DistDb.Node.Api.Status;
 /// <param name="instruments">The durations of disk syncs.</param>
 internal sealed class MachineMonitor(
     LocalDatabases local,
-    NodeMonitor monitor,
+    INodeMonitor monitor,
     TokenDirectory directory,
     Func<DateTimeOffset?> certificateExpiresAt,
     NodeInstruments instruments,

@@ -25,13 +25,13 @@ internal sealed class NodeGauges
     private static readonly TimeSpan _pictureAge = TimeSpan.FromMilliseconds(100);
 
     private readonly StatusBuilder _builder;
-    private readonly NodeMonitor _monitor;
+    private readonly INodeMonitor _monitor;
     private readonly Meter _meter;
     private readonly Lock _lock = new();
     private (NodeStatus Status, StorageView Storage)? _picture;
     private long _takenAt;
 
-    public NodeGauges(NodeInstruments instruments, StatusBuilder builder, NodeMonitor monitor, MemoryBudget memory, Gates gates)
+    public NodeGauges(NodeInstruments instruments, StatusBuilder builder, INodeMonitor monitor, MemoryBudget memory, Gates gates)
     {
         _builder = builder;
         _monitor = monitor;

@@ -15,7 +15,7 @@ internal sealed class StatusBuilder(
     ClusterTopology topology,
     RequestTimeouts timeouts,
     LocalDatabases local,
-    NodeMonitor monitor,
+    INodeMonitor monitor,
     MachineMonitor machine,
     BackupSchedule? backups = null
 )

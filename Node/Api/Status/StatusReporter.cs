@@ -7,7 +7,7 @@ namespace DistDb.Node.Api.Status;
 /// Sends this node's status to all peers every 250 ms, so that any node can show the whole cluster and detect unreachable nodes. Also
 /// takes a sample of the cluster every second.
 /// </summary>
-internal sealed class StatusReporter(RequestTimeouts timeouts, NodeMonitor monitor, StatusBuilder status, ClusterSamples samples)
+internal sealed class StatusReporter(RequestTimeouts timeouts, INodeMonitor monitor, StatusBuilder status, ClusterSamples samples)
     : BackgroundService
 {
     private const int ReportsPerSample = 4;

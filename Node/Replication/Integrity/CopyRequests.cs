@@ -13,7 +13,6 @@ namespace DistDb.Node.Replication.Integrity;
 /// because it lets the node follow the log. Then it asks for its missing, stopped and damaged databases one by one, each from a
 /// peer that trusts its own file. Thread safe.
 /// </summary>
-/// <param name="install">Hands over a snapshot to be installed or rejected. A call to <see cref="Done"/> must follow.</param>
 internal sealed class CopyRequests(
     DatabaseSet databases,
     ReplicaPosition position,
@@ -21,7 +20,6 @@ internal sealed class CopyRequests(
     SnapshotReceiver receiver,
     CopyTurns turns,
     SnapshotDeferral deferral,
-    Action<ReceivedSnapshot> install,
     TimeProvider time
 )
 {
@@ -59,6 +57,9 @@ internal sealed class CopyRequests(
 
     /// <summary>Whether databases are missing, and no copy has made progress for a while.</summary>
     public bool IsStalled => time.GetTickMs() - Interlocked.Read(ref _busyAtMs) >= SnapshotDeferral.PatienceMs;
+
+    /// <summary>Hands over a snapshot to be installed or rejected. A call to <see cref="Done"/> must follow.</summary>
+    public event Action<ReceivedSnapshot>? Due;
 
     /// <summary>The file that is being fetched or installed, or null.</summary>
     public string? Current
@@ -240,7 +241,7 @@ internal sealed class CopyRequests(
         Delete(outrun);
         if (due is not null)
         {
-            install(due);
+            Due?.Invoke(due);
         }
 
         // Repeated while a snapshot arrives, so that a sender that stopped responding is replaced.

@@ -4,6 +4,7 @@ using DistDb.Node.Database.Comparison;
 using DistDb.Node.Disk;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Members;
+using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Integrity;
@@ -24,7 +25,7 @@ internal sealed class DamagePolicy(
     IPeerTransport transport,
     PeerReports reports,
     TimeProvider time
-)
+) : IDamagePolicy
 {
     /// <summary>Clients can trigger checks at will, so each check is followed by a pause of this multiple of its duration.</summary>
     private const int PauseFactor = 20;

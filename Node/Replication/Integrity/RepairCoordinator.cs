@@ -32,7 +32,7 @@ internal sealed partial class RepairCoordinator(
     InternalErrors errors,
     ReplicationOptions options,
     ILogger logger
-)
+) : IRepairs
 {
     /// <summary>The message for operators if there is no other node to copy the content from.</summary>
     public const string NoDonor = "No other node has a good copy: stop this node and restore its directory from a backup.";
@@ -122,7 +122,6 @@ internal sealed partial class RepairCoordinator(
 
     // Condemn
 
-    /// <summary>Applies a verdict before its entry is committed to the cluster's file. The caller holds the entry's lanes.</summary>
     public void Apply(RepairOperation verdict, EntryContext entry)
     {
         var (name, self) = (verdict.Name, directory.Self.Value);

@@ -22,6 +22,7 @@ internal sealed partial class VerdictProposer(
     MemberDirectory directory,
     PeerReports reports,
     ReplicaVerifier verifier,
+    Doubts doubts,
     Func<Operation, Task<WriteResult>> submit,
     NodeRuntime runtime,
     ILogger logger
@@ -33,8 +34,7 @@ internal sealed partial class VerdictProposer(
     // The last comparison of each database that has needed a verdict or was under an alarm, and when its result arrived.
     private readonly ConcurrentDictionary<string, (VerificationResult Result, long AtMs)> _compared = [];
 
-    // The comparisons that found this node's files to be wrong, with their times, and the databases for which an alarm is being proposed.
-    private readonly ConcurrentDictionary<string, (LogIndex Index, long AtMs)> _doubted = [];
+    // The databases for which an alarm is being proposed.
     private readonly ConcurrentDictionary<string, byte> _raising = [];
 
     /// <summary>The marks of this node's files that need a verdict.</summary>
@@ -64,24 +64,16 @@ internal sealed partial class VerdictProposer(
         if (result.NeedsVerdict && result.HealthOf(directory.Self) >= ComparisonVerdict.Differs && VerdictOperation.IsOfClients(name))
         {
             // The repair will replace this file, so it must not become the only file that contains the result of a later write.
-            _doubted[name] = (result.Index, runtime.Time.GetTickMs());
+            doubts.Add(name, result.Index);
         }
 
         // Damage without a majority gets no verdict, and must not keep the writers waiting forever.
         var mayBeWrong = result.HealthOf(directory.Self) != ComparisonVerdict.Healthy && (result.NeedsVerdict || !result.HasFindings);
-        if (_doubted.TryGetValue(name, out var since) && since.Index < result.Index && !mayBeWrong)
+        if (!mayBeWrong)
         {
-            _doubted.TryRemove(new(name, since));
+            doubts.End(name, result.Index);
         }
     }
-
-    /// <summary>
-    /// Whether a database's writes wait, and its strong reads are refused, because a comparison has found this node's file wrong.
-    /// </summary>
-    /// <remarks>
-    /// A repair ends this state without waiting for the next sweep, or the node would refuse reads although it has reported its recovery.
-    /// </remarks>
-    public bool IsDoubted(string name) => _doubted.TryGetValue(name, out var since) && !databases.IsSettledAfter(name, since.Index.Value);
 
     /// <summary>Called every few dozen milliseconds.</summary>
     /// <param name="isLeader">Whether this node leads, and has nearly caught up.</param>
@@ -97,20 +89,11 @@ internal sealed partial class VerdictProposer(
             }
         }
 
-        foreach (
-            var doubt in _doubted.Where(doubt =>
-                alarms.ContainsKey(doubt.Key) || databases.IsSettledAfter(doubt.Key, doubt.Value.Index.Value)
-            )
-        )
-        {
-            _doubted.TryRemove(doubt);
-        }
-
+        doubts.Sweep(alarms.ContainsKey);
         if (!isLeader)
         {
             // The leader may have missed that comparison, and would then never propose its verdict again.
-            var overdue = _doubted.Where(doubt => runtime.Time.GetTickMs() - doubt.Value.AtMs >= VerdictWaitMs);
-            verifier.Examine([.. overdue.Select(doubt => doubt.Key).Order(StringComparer.Ordinal)]);
+            verifier.Examine([.. doubts.OlderThan(VerdictWaitMs).Order(StringComparer.Ordinal)]);
             return;
         }
 
@@ -138,7 +121,7 @@ internal sealed partial class VerdictProposer(
 
         var undecided = marks
             .Select(database => database.Key)
-            .Union(_doubted.Keys)
+            .Union(doubts.Names)
             .Union(alarms.Where(alarm => MayEnd(alarm.Key, alarm.Value)).Select(alarm => alarm.Key))
             .Union(_compared.Where(last => LacksVerdict(last.Value.Result, last.Value.AtMs)).Select(last => last.Key));
         verifier.Examine([.. undecided.Order(StringComparer.Ordinal)]);

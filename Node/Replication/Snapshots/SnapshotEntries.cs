@@ -1,5 +1,6 @@
 using DistDb.Node.Raft;
 using DistDb.Node.Storage;
+using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Snapshots;
 
@@ -28,7 +29,7 @@ internal static class SnapshotEntries
     public static long CountBytes(RaftStorage log, LogIndex after, LogIndex last) =>
         HeaderBytes + ((last - after) * EntryHeaderBytes) + log.CountBytes(after, last);
 
-    /// <summary>Reads committed entries as the pieces of a file, each of at most <see cref="SnapshotSender.ChunkBytes"/>.</summary>
+    /// <summary>Reads committed entries as the pieces of a file, each of at most <see cref="SnapshotChunk.BytesMax"/>.</summary>
     /// <exception cref="ArgumentOutOfRangeException">The log no longer has them.</exception>
     public static IEnumerable<ReadOnlyMemory<byte>> Encode(RaftStorage log, LogIndex after, LogIndex last)
     {
@@ -38,7 +39,7 @@ internal static class SnapshotEntries
         writer.Write(log.TermAt(after).Value);
         while (after < last)
         {
-            foreach (var entry in log.Read(after.Next, last, SnapshotSender.ChunkBytes))
+            foreach (var entry in log.Read(after.Next, last, SnapshotChunk.BytesMax))
             {
                 writer.Write(entry.Term.Value);
                 writer.Write((byte)entry.Kind);
@@ -47,7 +48,7 @@ internal static class SnapshotEntries
                 after = entry.Index;
             }
 
-            foreach (var piece in buffer.ToArray().Chunk(SnapshotSender.ChunkBytes))
+            foreach (var piece in buffer.ToArray().Chunk(SnapshotChunk.BytesMax))
             {
                 yield return piece;
             }

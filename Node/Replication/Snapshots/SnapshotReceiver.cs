@@ -19,7 +19,6 @@ internal sealed class SnapshotReceiver(
     Action<NodeId, PeerMessage> send,
     Func<NodeId, long> partCountOf,
     Func<NodeId, bool> isConnected,
-    Action<ReceivedSnapshot> received,
     Action<string> problem,
     NodeRuntime runtime,
     NodeInstruments? instruments = null
@@ -45,6 +44,9 @@ internal sealed class SnapshotReceiver(
     private (NodeId Node, long PartCount)? _sender;
     private long? _problemAtMs;
     private (string Text, long AtMs)? _failure;
+
+    /// <summary>Raised when a snapshot is complete, and its hash is right.</summary>
+    public event Action<ReceivedSnapshot>? Received;
 
     /// <summary>The file that is being fetched, with its received and total bytes; null if there is none.</summary>
     public (string Database, long Arrived, long Total)? Progress
@@ -286,7 +288,7 @@ internal sealed class SnapshotReceiver(
 
         if (snapshot is not null)
         {
-            received(snapshot);
+            Received?.Invoke(snapshot);
         }
     }
 
@@ -386,7 +388,7 @@ internal sealed class SnapshotReceiver(
         /// <summary>The numbers of the chunks to request now. Only the last chunk tells exactly how many there are.</summary>
         public List<long> NextRequests(long nowMs)
         {
-            var likelyCount = 1 + ((offer.TotalBytes - ArrivedBytes) / SnapshotSender.ChunkBytes);
+            var likelyCount = 1 + ((offer.TotalBytes - ArrivedBytes) / SnapshotChunk.BytesMax);
             var end = IsComplete ? 0 : _writtenCount + Math.Min(likelyCount, SnapshotSender.ChunksUnderWay);
             List<long> numbers = [];
             for (_requestedCount = Math.Max(_requestedCount, _writtenCount); _requestedCount < end; _requestedCount++)

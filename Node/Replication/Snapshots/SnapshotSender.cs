@@ -27,11 +27,6 @@ internal sealed class SnapshotSender(
     NodeInstruments? instruments = null
 ) : IDisposable
 {
-    /// <summary>
-    /// Bytes in one message. Large enough for a gigabyte in a few thousand messages, small enough not to delay others on the connection.
-    /// </summary>
-    public const int ChunkBytes = 256 << 10;
-
     /// <summary>A receiver requests at most this many chunks, beginning with the first one that it lacks.</summary>
     public const int ChunksUnderWay = 4;
 

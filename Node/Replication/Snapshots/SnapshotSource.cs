@@ -81,9 +81,9 @@ internal sealed class SnapshotSource(
     private static (long ByteCount, Func<(FilePiece Piece, bool IsLast)> Read) BeginPages(string name, PinnedDatabases content)
     {
         // Most tenants are small and closed. Such a file takes no more memory than the chunks that a sender remembers anyway.
-        if (content.TryReadClosed(name, SnapshotSender.ChunksUnderWay * SnapshotSender.ChunkBytes) is not { } file)
+        if (content.TryReadClosed(name, SnapshotSender.ChunksUnderWay * SnapshotChunk.BytesMax) is not { } file)
         {
-            return (content.Open(name).BeginPages(SnapshotSender.ChunkBytes), () => content.Open(name).ReadPages());
+            return (content.Open(name).BeginPages(SnapshotChunk.BytesMax), () => content.Open(name).ReadPages());
         }
 
         var offset = 0;
@@ -91,7 +91,7 @@ internal sealed class SnapshotSource(
 
         (FilePiece, bool) ReadFromMemory()
         {
-            var piece = new FilePiece(offset, file.AsMemory(offset, Math.Min(SnapshotSender.ChunkBytes, file.Length - offset)));
+            var piece = new FilePiece(offset, file.AsMemory(offset, Math.Min(SnapshotChunk.BytesMax, file.Length - offset)));
             offset += piece.Bytes.Length;
             return (piece, offset == file.Length);
         }

@@ -4,16 +4,15 @@ using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Status;
 
-/// <summary>Reads the state of all parts of the replica, for operators and for the peers. It changes nothing. Thread safe.</summary>
+/// <summary>Collects the state of all parts of the replica.</summary>
 internal sealed class NodeMonitor(
     Replica replica,
     NodeReadiness readiness,
     RequestMeter meter,
     ReplicationOptions options,
     IPeerTransport transport
-)
+) : INodeMonitor
 {
-    /// <summary>The current state, from memory.</summary>
     public NodeView View =>
         new()
         {
@@ -46,14 +45,10 @@ internal sealed class NodeMonitor(
             IsDiskHanging = replica.Disks.IsHanging,
         };
 
-    /// <inheritdoc cref="EntryClock.LeadMs"/>
     public long LogLeadMs => replica.Clock.LeadMs;
 
-    /// <summary>Reads the size of this node's files. This is not part of the <see cref="View"/>, because it asks the file system.</summary>
     public StorageView MeasureStorage() => replica.Files.Measure(replica.Log, replica.Databases);
 
-    /// <summary>Sends this node's status to all peers.</summary>
-    /// <param name="status">The response of <c>GET /status</c> as UTF-8 JSON; peers return it in <see cref="PeerView.Report"/>.</param>
     public void Report(ReadOnlyMemory<byte> status)
     {
         var cannotLead = replica.Requests.LacksEntries || replica.Disks.IsHanging;

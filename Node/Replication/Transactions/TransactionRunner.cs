@@ -77,7 +77,7 @@ internal sealed class TransactionRunner(
     AppliedState applied,
     Authority authority,
     NodeAvailability availability,
-    DamagePolicy damage,
+    IDamagePolicy damage,
     DiskMonitor disks,
     TransactionLimits limits,
     NodeInstruments instruments,

@@ -21,7 +21,7 @@ internal sealed partial class EntryApplier(
     PendingWrites pending,
     ReplicaPosition position,
     AppliedState applied,
-    RepairCoordinator repair,
+    IRepairs repair,
     NodeInstruments instruments,
     NodeRuntime runtime,
     ILogger logger

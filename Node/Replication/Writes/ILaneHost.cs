@@ -4,8 +4,8 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// What the <see cref="WriteScheduler"/> needs from its node (<see cref="LaneHost"/>). The scheduler calls these members under its lock, so
-/// they must not block or call back into it.
+/// What the <see cref="WriteScheduler"/> needs from its node. The scheduler calls these members under its lock, so they must not block or
+/// call back into it.
 /// </summary>
 internal interface ILaneHost
 {
@@ -33,7 +33,4 @@ internal interface ILaneHost
     /// null.
     /// </returns>
     WriteId? Dispatching(Entry entry);
-
-    /// <summary>Starts a thread that performs steps as a new <see cref="Worker"/>.</summary>
-    void StartWorker();
 }

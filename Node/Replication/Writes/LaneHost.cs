@@ -6,15 +6,7 @@ using DistDb.Node.Replication.Integrity;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>Reads entries and cluster state for the <see cref="WriteScheduler"/>, which knows nothing of files or formats.</summary>
-/// <param name="isDoubted">See <see cref="VerdictProposer.IsDoubted"/>.</param>
-/// <param name="startWorker">See <see cref="WriteWorkers.StartWorker"/>.</param>
-internal sealed class LaneHost(
-    DatabaseSet databases,
-    AppliedState applied,
-    LocalComparisons comparisons,
-    Func<string, bool> isDoubted,
-    Action startWorker
-) : ILaneHost
+internal sealed class LaneHost(DatabaseSet databases, AppliedState applied, LocalComparisons comparisons, Doubts doubts) : ILaneHost
 {
     public bool IsUnformed => !applied.IsFormed;
 
@@ -22,7 +14,7 @@ internal sealed class LaneHost(
 
     public bool HasAlarm(string database) => applied.Rules.Alarms.ContainsKey(database);
 
-    public bool IsDoubted(string database) => isDoubted(database);
+    public bool IsDoubted(string database) => doubts.Contains(database);
 
     public bool HasSubscribers(string database) => databases.ChangeNotifier.IsAwaited(database);
 
@@ -43,6 +35,4 @@ internal sealed class LaneHost(
 
         return batch.Writes is [{ Command: { Operation: CreateTokenOperation or RevokeTokenOperation, Id: var id } }] ? id : null;
     }
-
-    public void StartWorker() => startWorker();
 }

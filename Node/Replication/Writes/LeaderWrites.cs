@@ -18,8 +18,7 @@ internal sealed class LeaderWrites(
     ResumptionWait resumptions,
     Action<NodeId, PeerMessage> send,
     Authority authority,
-    DiskMonitor disks,
-    LogRetention retention
+    DiskMonitor disks
 )
 {
     /// <summary>At the leader, the number and approximate bytes of writes that wait to be executed; zero at other nodes.</summary>
@@ -64,12 +63,13 @@ internal sealed class LeaderWrites(
     /// <summary>
     /// Ends the writes and transactions that have timed out or whose token is no longer valid, even while their lanes are busy.
     /// </summary>
-    public void Sweep()
+    /// <param name="tailBytes">The bytes of entries that the log keeps for nodes which are away.</param>
+    public void Sweep(long tailBytes)
     {
         resumptions.Sweep();
         var ended = scheduler.MayAuthorize ? queue.RefuseEnded(authority.Check) : [];
         var isStalled = disks.Room.IsStalled;
-        foreach (var (id, term, failure) in ended.Concat(scheduler.Sweep(log.EntryBytes, isStalled, retention.TailBytes)))
+        foreach (var (id, term, failure) in ended.Concat(scheduler.Sweep(log.EntryBytes, isStalled, tailBytes)))
         {
             // If a write timed out because its lane is waiting for disk space, the error should report that cause.
             var full = isStalled && failure.Code == FailureCode.Timeout ? disks.RefusalOfAll() : null;

@@ -54,11 +54,14 @@ internal sealed class Worker(Action wake)
 /// <param name="time">The clock.</param>
 internal sealed class WorkerPool(int parallelMax, Action start, TimeProvider time)
 {
+    /// <summary>Steps also wait for the disk, so even a small machine runs this many at once.</summary>
+    public const int ParallelMin = 4;
+
     /// <summary>
     /// With this many long steps at once, other lanes wait. Each step can use the memory of a statement, and a follower cannot refuse a
     /// step, so a node with little memory runs fewer.
     /// </summary>
-    public static readonly int CountMax = AvailableMemory.Count(bytesEach: 48 << 20, WriteWorkers.ParallelMin, 64);
+    public static readonly int CountMax = AvailableMemory.Count(bytesEach: 48 << 20, ParallelMin, 64);
 
     /// <summary>A step counts as short for this long, which is the time limit of a batch plus a margin.</summary>
     public static readonly TimeSpan ShortStep = TimeSpan.FromMilliseconds(15);

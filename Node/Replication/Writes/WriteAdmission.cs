@@ -21,9 +21,9 @@ internal sealed class WriteAdmission(
     RaftLoop raft,
     AppliedState applied,
     Authority authority,
-    DamagePolicy damage,
+    IDamagePolicy damage,
     DiskMonitor disks,
-    ArchiveRoom? archive,
+    IArchiveRoom? archive,
     EntryClock clock
 )
 {
@@ -43,7 +43,7 @@ internal sealed class WriteAdmission(
         bool MayNeedNoRoom() => candidates.Exists(w => w.Command is not { IsPlain: true, IdempotencyKey: null }) && databases.HasOpen(lane);
     }
 
-    /// <inheritdoc cref="DamagePolicy.KeepsDamaged"/>
+    /// <inheritdoc cref="IDamagePolicy.KeepsDamaged"/>
     public bool KeepsDamaged(StorageFailedException error) => damage.KeepsDamaged(error);
 
     /// <summary>What a write may do while it runs.</summary>

@@ -87,7 +87,7 @@ internal sealed class WriteScheduler
     /// <param name="resumptions">Holds back the writes of clients while a new leader waits for transactions.</param>
     /// <param name="log">Contains the committed entries.</param>
     /// <param name="checkpoints">From now on, only the scheduler may use it.</param>
-    /// <param name="host">Provides the node's state, and starts all workers except the first.</param>
+    /// <param name="host">Provides the node's state.</param>
     /// <param name="parallelMax">The number of short steps that may run at once.</param>
     /// <param name="time">The clock.</param>
     public WriteScheduler(
@@ -106,7 +106,7 @@ internal sealed class WriteScheduler
         (_queue, _pending, _position, _health, _log) = (queue, pending, position, health, log);
         (_resumptions, _checkpoints, _host, _time) = (resumptions, checkpoints, host, time);
         _lanes = new(position, time);
-        _workers = new(parallelMax, host.StartWorker, time);
+        _workers = new(parallelMax, () => WorkerWanted?.Invoke(), time);
         _historyAt = time.DeadlineAfter(TimeSpan.Zero);
         position.Waiting += OnWaiting;
         health.Changed += OnHealthChanged;
@@ -116,6 +116,9 @@ internal sealed class WriteScheduler
             _lanes.TouchAll();
         };
     }
+
+    /// <summary>Asks for a thread that performs steps as a new <see cref="Worker"/>. Raised under the lock.</summary>
+    public event Action? WorkerWanted;
 
     /// <summary>
     /// The number of committed entries that are not applied, except those that are deferred or wait for a slow write or a copy.

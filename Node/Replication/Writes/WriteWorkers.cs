@@ -20,9 +20,6 @@ internal sealed class WriteWorkers(
     CancellationTokenSource stopped
 ) : IDisposable
 {
-    /// <summary>Steps also wait for the disk, so even a small machine runs this many at once.</summary>
-    public const int ParallelMin = 4;
-
     private readonly TaskCompletionSource _ended = runtime.NewCompletion();
     private readonly TaskCompletionSource _failed = runtime.NewCompletion();
     private int _workerCount;

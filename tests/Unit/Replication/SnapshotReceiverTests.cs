@@ -18,7 +18,7 @@ public sealed class SnapshotReceiverTests : IDisposable
     private readonly BlockingCollection<ReceivedSnapshot> _received = [];
     private readonly BlockingCollection<string> _problems = [];
     private readonly FakeTimeProvider _time = new();
-    private readonly byte[] _content = new byte[((ChunkCount - 1) * SnapshotSender.ChunkBytes) + 1000];
+    private readonly byte[] _content = new byte[((ChunkCount - 1) * SnapshotChunk.BytesMax) + 1000];
     private long _partCount;
 
     public SnapshotReceiverTests() => new Random(5).NextBytes(_content);
@@ -85,7 +85,7 @@ public sealed class SnapshotReceiverTests : IDisposable
     {
         using var inbox = Open();
         inbox.OnOffer(_sender, Offer(1));
-        inbox.OnChunk(_sender, new(1, 0, new byte[SnapshotSender.ChunkBytes]));
+        inbox.OnChunk(_sender, new(1, 0, new byte[SnapshotChunk.BytesMax]));
         Answer(inbox, 1);
         Problem().Should().Contain("damaged");
 
@@ -242,8 +242,19 @@ public sealed class SnapshotReceiverTests : IDisposable
         Wants(inbox).Should().BeTrue();
     }
 
-    private SnapshotReceiver Open() =>
-        new(_folder.FullName, (_, message) => _sent.Enqueue(message), _ => _partCount, _ => true, _received.Add, _problems.Add, new(_time));
+    private SnapshotReceiver Open()
+    {
+        var receiver = new SnapshotReceiver(
+            _folder.FullName,
+            (_, message) => _sent.Enqueue(message),
+            _ => _partCount,
+            _ => true,
+            _problems.Add,
+            new(_time)
+        );
+        receiver.Received += _received.Add;
+        return receiver;
+    }
 
     private SnapshotOffer Offer(ulong id) => new(id, "main", new(20), new(3), new(3), _content.Length);
 
@@ -253,10 +264,8 @@ public sealed class SnapshotReceiverTests : IDisposable
     private SnapshotChunk Chunk(ulong id, long number)
     {
         var chunks = _content
-            .Chunk(SnapshotSender.ChunkBytes)
-            .Select(
-                (bytes, i) => new SnapshotChunk(id, (i + ChunkCount - 1) % ChunkCount, bytes) { Offset = i * SnapshotSender.ChunkBytes }
-            )
+            .Chunk(SnapshotChunk.BytesMax)
+            .Select((bytes, i) => new SnapshotChunk(id, (i + ChunkCount - 1) % ChunkCount, bytes) { Offset = i * SnapshotChunk.BytesMax })
             .OrderBy(chunk => chunk.Number)
             .ToList();
         using var hash = new SnapshotHash();

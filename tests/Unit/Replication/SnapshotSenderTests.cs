@@ -80,7 +80,7 @@ public sealed class SnapshotSenderTests : IDisposable
         do
         {
             chunk = (await FetchAsync(offer, number++))!;
-            chunk.Bytes.Length.Should().BeInRange(1, SnapshotSender.ChunkBytes + 4096);
+            chunk.Bytes.Length.Should().BeInRange(1, SnapshotChunk.BytesMax + 4096);
             chunk.Bytes.CopyTo(file.AsMemory((int)chunk.Offset));
             hash.Add(chunk);
             Write("UPDATE t SET a = randomblob(3000) WHERE rowid % 7 = 0");

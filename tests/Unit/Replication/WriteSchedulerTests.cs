@@ -49,6 +49,7 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
             _time
         );
         _scheduler = new(_queue, _pending, _position, _health, new(() => [], _time), _log, checkpoints, this, parallelMax: 1, _time);
+        _scheduler.WorkerWanted += () => _startCount++;
         _scheduler.Restart(Append(null).Index, default);
     }
 
@@ -79,8 +80,6 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
         _position.Dispatched.Should().Be(entry.Index.Previous);
         return null;
     }
-
-    void ILaneHost.StartWorker() => _startCount++;
 
     [Fact]
     public void Clients_are_answered_when_the_log_commits_and_reads_wait_for_the_files()
