@@ -1,7 +1,7 @@
 using System.CommandLine;
-using DistDb.Node.Database;
-using DistDb.Node.Platform;
-using DistDb.Node.Replication;
+using DistDb.Node.Engine;
+using DistDb.Node.Machine;
+using DistDb.Node.Machine.Platform;
 using DistDb.Tools;
 using DistDb.Tools.Admin;
 using DistDb.Tools.Backup;

@@ -1,11 +1,11 @@
-using DistDb.Node.Archive;
 using DistDb.Node.Backups;
+using DistDb.Node.Backups.Archive;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Status;
-using DistDb.Node.Replication.Transfers;
+using DistDb.Node.Requests;
+using DistDb.Node.Requests.Readiness;
 
 namespace DistDb.Master;
 

@@ -1,5 +1,5 @@
-using DistDb.Node.Archive;
-using DistDb.Node.Encryption;
+using DistDb.Node.Backups.Archive;
+using DistDb.Node.Backups.Encryption;
 
 namespace DistDb.Master;
 

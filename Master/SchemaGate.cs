@@ -1,5 +1,5 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication;
 
 namespace DistDb.Master;
 

@@ -1,5 +1,5 @@
 using System.Text.RegularExpressions;
-using DistDb.Node.Platform;
+using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Tools;
 

@@ -3,7 +3,7 @@ using System.CommandLine.Invocation;
 using System.CommandLine.Parsing;
 using System.Runtime.InteropServices;
 using DistDb.Data;
-using DistDb.Node;
+using DistDb.Node.Machine.Settings;
 
 namespace DistDb.Tools;
 

@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
-using DistDb.Node.Telemetry;
+using DistDb.Node.Machine.Telemetry;
 using DistDb.Tools.Bench;
 
 namespace DistDb.Bench;

@@ -1,7 +1,6 @@
-using DistDb.Node.Archive;
 using DistDb.Node.Backups;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Offline;
+using DistDb.Node.Backups.Archive;
+using DistDb.Node.Cluster;
 
 namespace DistDb.Hosting;
 

@@ -1,7 +1,7 @@
 using System.Data.Common;
 using DistDb.Data;
 using DistDb.Hosting;
-using DistDb.Node.Database;
+using DistDb.Node.Engine;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 
 // Like other libraries, so that AddDistDb needs no further using directive.

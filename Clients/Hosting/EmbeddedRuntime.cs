@@ -1,5 +1,5 @@
 using DistDb.Data.Threading;
-using DistDb.Node.Platform;
+using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Hosting;
 

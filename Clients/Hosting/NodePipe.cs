@@ -2,7 +2,7 @@ using System.IO.Pipes;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text;
-using DistDb.Node;
+using DistDb.Node.Host;
 using DistDb.Node.Storage;
 using Microsoft.Extensions.Logging;
 

@@ -1,16 +1,16 @@
 using System.Net;
 using System.Net.Sockets;
-using DistDb.Node;
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Archive;
+using DistDb.Node.Backups.Archive;
+using DistDb.Node.Backups.Encryption;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Encryption;
+using DistDb.Node.Host;
+using DistDb.Node.Machine.Settings;
+using DistDb.Node.Machine.Telemetry;
+using DistDb.Node.Machine.Tls;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Offline;
 using DistDb.Node.Storage;
-using DistDb.Node.Telemetry;
-using DistDb.Node.Tls;
 using Microsoft.Extensions.Logging;
 
 namespace DistDb.Hosting;

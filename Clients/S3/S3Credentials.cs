@@ -6,7 +6,7 @@ using Amazon.Runtime.Credentials;
 using Amazon.SecurityToken;
 using Amazon.SSO;
 using Amazon.SSOOIDC;
-using DistDb.Node.ObjectStorage;
+using DistDb.Node.Backups.ObjectStorage;
 
 namespace DistDb.S3;
 

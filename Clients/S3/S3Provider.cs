@@ -1,6 +1,6 @@
 using Amazon.Runtime;
 using Amazon.S3;
-using DistDb.Node.ObjectStorage;
+using DistDb.Node.Backups.ObjectStorage;
 
 namespace DistDb.S3;
 

@@ -1,7 +1,7 @@
 using System.IO.Hashing;
 using Amazon.S3;
 using Amazon.S3.Model;
-using DistDb.Node.ObjectStorage;
+using DistDb.Node.Backups.ObjectStorage;
 
 namespace DistDb.S3;
 

@@ -1,6 +1,6 @@
 using System.Text;
-using DistDb.Node.Encryption;
-using DistDb.Node.ObjectStorage;
+using DistDb.Node.Backups.Encryption;
+using DistDb.Node.Backups.ObjectStorage;
 
 namespace DistDb.Node.Backups;
 

@@ -1,11 +1,12 @@
 using System.Collections.Concurrent;
-using DistDb.Node.Archive;
+using DistDb.Node.Backups.Archive;
+using DistDb.Node.Backups.Encryption;
+using DistDb.Node.Backups.ObjectStorage;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Disk;
-using DistDb.Node.Encryption;
-using DistDb.Node.Platform;
+using DistDb.Node.Engine;
+using DistDb.Node.Machine.Disk;
+using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Node.Backups;
 
@@ -231,7 +232,7 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
                 return null;
             }
 
-            if (e is IOException and not ObjectStorage.ObjectStoreException { IsDamage: true })
+            if (e is IOException and not ObjectStoreException { IsDamage: true })
             {
                 throw;
             }

@@ -1,6 +1,6 @@
-using DistDb.Node.Disk;
-using DistDb.Node.Encryption;
-using DistDb.Node.Platform;
+using DistDb.Node.Backups.Encryption;
+using DistDb.Node.Machine.Disk;
+using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Node.Backups;
 

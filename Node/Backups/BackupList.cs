@@ -2,9 +2,9 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using DistDb.Node.Backups.Encryption;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Encryption;
 
 namespace DistDb.Node.Backups;
 
@@ -12,7 +12,7 @@ namespace DistDb.Node.Backups;
 /// <param name="Position">The last entry that had changed it when its object was made.</param>
 /// <param name="ForeignKeys">Whether it enforces foreign keys.</param>
 /// <param name="Node">The node that has made its object.</param>
-/// <param name="CopyIndex">That node's <see cref="Replication.Transfers.DatabaseVersion.CopyIndex"/> then.</param>
+/// <param name="CopyIndex">That node's <see cref="DatabaseVersion.CopyIndex"/> then.</param>
 /// <param name="Object">Its backup; null if none has succeeded since it was created.</param>
 /// <param name="Gap">Set if the object is not as of the list's entry.</param>
 internal sealed record ListedDatabase(
@@ -51,7 +51,7 @@ internal sealed record BackupGap(long Index, long TimeMs, string Reason)
     /// <summary>The <see cref="BackupList.UploadIndex"/> at <see cref="Index"/>; 0 if there is no earlier backup that knows it.</summary>
     public long? UploadIndex { get; init; }
 
-    /// <inheritdoc cref="Replication.Transfers.DatabaseVersion.IsLost"/>
+    /// <inheritdoc cref="DatabaseVersion.IsLost"/>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsLost { get; init; }
 }
@@ -79,7 +79,7 @@ internal sealed partial record BackupList(
     /// <summary>A list is read into memory. This is enough for half a million databases.</summary>
     private const int BytesMax = 256 << 20;
 
-    /// <inheritdoc cref="Replication.Transfers.IBackupSnapshot.UploadIndex"/>
+    /// <inheritdoc cref="IBackupSnapshot.UploadIndex"/>
     public long? UploadIndex { get; init; }
 
     /// <summary>Whether the node that made it was archiving its log; null before version 0.7.</summary>

@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
-using DistDb.Node.Disk;
-using DistDb.Node.Encryption;
+using DistDb.Node.Backups.Encryption;
+using DistDb.Node.Machine.Disk;
 
 namespace DistDb.Node.Backups;
 

@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 using System.Text;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Disk;
+using DistDb.Node.Machine.Disk;
 
 namespace DistDb.Node.Backups;
 

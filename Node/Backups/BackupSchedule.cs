@@ -1,9 +1,7 @@
 using System.Collections.Concurrent;
-using DistDb.Node.Archive;
+using DistDb.Node.Backups.Archive;
 using DistDb.Node.Commands;
-using DistDb.Node.Disk;
-using DistDb.Node.Replication.Status;
-using DistDb.Node.Replication.Transfers;
+using DistDb.Node.Machine.Disk;
 
 namespace DistDb.Node.Backups;
 

@@ -1,5 +1,5 @@
-using DistDb.Node.Encryption;
-using DistDb.Node.Settings;
+using DistDb.Node.Backups.Encryption;
+using DistDb.Node.Machine.Settings;
 
 namespace DistDb.Node.Backups;
 

@@ -1,8 +1,8 @@
-using DistDb.Node.Archive;
+using DistDb.Node.Backups.Archive;
+using DistDb.Node.Backups.Encryption;
+using DistDb.Node.Backups.ObjectStorage;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Encryption;
-using DistDb.Node.ObjectStorage;
 
 namespace DistDb.Node.Backups;
 

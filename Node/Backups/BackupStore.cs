@@ -1,15 +1,14 @@
 using System.Collections.Concurrent;
 using System.IO.Hashing;
 using System.Text;
+using DistDb.Node.Backups.Encryption;
+using DistDb.Node.Backups.ObjectStorage;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Database.Statements;
-using DistDb.Node.Disk;
-using DistDb.Node.Encryption;
-using DistDb.Node.ObjectStorage;
-using DistDb.Node.Replication.Transfers;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Statements;
+using DistDb.Node.Machine.Disk;
 
 namespace DistDb.Node.Backups;
 

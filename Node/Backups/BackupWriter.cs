@@ -2,9 +2,8 @@ using System.Formats.Tar;
 using System.Security.Cryptography;
 using System.Text;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Replication.Transfers;
+using DistDb.Node.Engine;
 
 namespace DistDb.Node.Backups;
 

@@ -1,10 +1,10 @@
 using System.Collections.Concurrent;
-using DistDb.Node.Archive;
+using DistDb.Node.Backups.Archive;
+using DistDb.Node.Backups.Encryption;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Encryption;
+using DistDb.Node.Engine;
 
 namespace DistDb.Node.Backups;
 

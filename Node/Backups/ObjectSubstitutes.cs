@@ -1,5 +1,5 @@
+using DistDb.Node.Backups.Encryption;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Encryption;
 
 namespace DistDb.Node.Backups;
 

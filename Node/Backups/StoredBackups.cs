@@ -1,14 +1,13 @@
-using DistDb.Node.Archive;
+using DistDb.Node.Backups.Archive;
+using DistDb.Node.Cluster;
+using DistDb.Node.Cluster.Consensus;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Database.Statements;
-using DistDb.Node.Disk;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Consensus;
-using DistDb.Node.Replication.Maintenance;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Status;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Statements;
+using DistDb.Node.Machine.Disk;
+using DistDb.Node.Requests;
+using DistDb.Node.Requests.Reads;
 using DistDb.Node.Storage;
 
 namespace DistDb.Node.Backups;

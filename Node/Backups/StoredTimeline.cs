@@ -1,8 +1,9 @@
-using DistDb.Node.Archive;
+using DistDb.Node.Backups.Archive;
+using DistDb.Node.Backups.Encryption;
+using DistDb.Node.Backups.ObjectStorage;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Encryption;
-using DistDb.Node.Platform;
+using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Node.Backups;
 
@@ -137,7 +138,7 @@ internal sealed record StoredTimeline(Timeline Timeline, long? FirstBackupIndex,
             return (await backup.ExtractAsync(folder, only: "", withTokens: false, keys, cancellation)).Point.Timeline;
         }
         catch (InvalidDataException e)
-            when (e.InnerException is not (IOException and not ObjectStorage.ObjectStoreException { IsDamage: true }))
+            when (e.InnerException is not (IOException and not ObjectStoreException { IsDamage: true }))
         {
             return null;
         }

@@ -1,7 +1,8 @@
-using DistDb.Node.Archive;
+using DistDb.Node.Backups.Archive;
+using DistDb.Node.Backups.Encryption;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Encryption;
+using DistDb.Node.Machine.Settings;
 
 namespace DistDb.Node.Backups;
 

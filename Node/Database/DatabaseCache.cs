@@ -1,12 +1,13 @@
 using System.Collections.Concurrent;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Reads;
-using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Disk;
-using DistDb.Node.Platform;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Native;
+using DistDb.Node.Engine.Statements;
+using DistDb.Node.Machine.Disk;
+using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Node.Database;
 

@@ -1,3 +1,5 @@
+using DistDb.Node.Engine;
+
 namespace DistDb.Node.Database;
 
 /// <summary>The list of databases. It is stored in the cluster's file, so it changes with log entries.</summary>

@@ -1,11 +1,12 @@
 using System.Collections.Immutable;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Database.Recomputing;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Disk;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Changes;
+using DistDb.Node.Engine.Recomputing;
+using DistDb.Node.Machine.Disk;
 
 namespace DistDb.Node.Database;
 

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Disk;
+using DistDb.Node.Machine.Disk;
 
 namespace DistDb.Node.Database;
 

@@ -2,8 +2,9 @@ using System.Collections.Immutable;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Disk;
-using DistDb.Node.Platform;
+using DistDb.Node.Engine;
+using DistDb.Node.Machine.Disk;
+using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Node.Database;
 

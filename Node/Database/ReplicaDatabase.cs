@@ -1,5 +1,6 @@
 using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Engine;
 
 namespace DistDb.Node.Database;
 

@@ -1,3 +1,5 @@
+using DistDb.Node.Engine;
+
 namespace DistDb.Node.Database;
 
 /// <summary>Which SQLite executes a cluster's entries, as the cluster's file records it.</summary>

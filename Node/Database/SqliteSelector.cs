@@ -1,8 +1,9 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Database.Recomputing;
-using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Recomputing;
+using DistDb.Node.Engine.Statements;
 
 namespace DistDb.Node.Database;
 

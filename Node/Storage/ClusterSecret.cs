@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using System.Text;
-using DistDb.Node.Disk;
-using DistDb.Node.Platform;
+using DistDb.Node.Machine.Disk;
+using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Node.Storage;
 

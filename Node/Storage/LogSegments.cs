@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using System.IO.Hashing;
-using DistDb.Node.Disk;
+using DistDb.Node.Machine.Disk;
 using static System.Buffers.Binary.BinaryPrimitives;
 
 namespace DistDb.Node.Storage;

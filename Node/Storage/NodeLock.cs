@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using DistDb.Node.Platform;
+using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Node.Storage;
 

@@ -1,5 +1,5 @@
-using DistDb.Node.Disk;
-using DistDb.Node.Platform;
+using DistDb.Node.Machine.Disk;
+using DistDb.Node.Machine.Platform;
 using DistDb.Node.Raft;
 
 namespace DistDb.Node.Storage;

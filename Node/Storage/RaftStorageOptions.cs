@@ -1,4 +1,4 @@
-using DistDb.Node.Telemetry;
+using DistDb.Node.Machine.Telemetry;
 
 namespace DistDb.Node.Storage;
 

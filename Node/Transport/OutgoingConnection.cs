@@ -1,7 +1,7 @@
 using System.Runtime.ExceptionServices;
 using System.Threading.Channels;
 using DistDb.Data.Core;
-using DistDb.Node.Platform;
+using DistDb.Node.Machine.Platform;
 using DistDb.Node.Raft;
 
 namespace DistDb.Node.Transport;

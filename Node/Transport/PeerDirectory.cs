@@ -1,8 +1,8 @@
 using System.Collections.Concurrent;
 using System.Collections.Frozen;
 using System.Threading.Channels;
+using DistDb.Node.Machine.Telemetry;
 using DistDb.Node.Raft;
-using DistDb.Node.Telemetry;
 
 namespace DistDb.Node.Transport;
 

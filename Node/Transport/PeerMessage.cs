@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using DistDb.Node.Commands;
-using DistDb.Node.Disk;
+using DistDb.Node.Machine.Disk;
 using DistDb.Node.Raft;
 
 namespace DistDb.Node.Transport;

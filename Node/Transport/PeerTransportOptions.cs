@@ -1,8 +1,8 @@
 using System.Net;
 using System.Net.Security;
-using DistDb.Node.Platform;
+using DistDb.Node.Machine.Platform;
+using DistDb.Node.Machine.Tls;
 using DistDb.Node.Raft;
-using DistDb.Node.Tls;
 
 namespace DistDb.Node.Transport;
 

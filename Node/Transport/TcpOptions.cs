@@ -1,5 +1,5 @@
 using System.Net.Sockets;
-using DistDb.Node.Platform;
+using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Node.Transport;
 

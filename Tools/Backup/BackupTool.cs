@@ -2,7 +2,7 @@ using System.CommandLine;
 using System.Text.Json;
 using DistDb.Data;
 using DistDb.Data.Core;
-using DistDb.Node.Encryption;
+using DistDb.Node.Backups.Encryption;
 using DistDb.Tools.Client;
 using DistDb.Tools.NodeCommands;
 

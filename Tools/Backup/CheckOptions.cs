@@ -1,12 +1,12 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Text.Json;
-using DistDb.Node.Archive;
 using DistDb.Node.Backups;
+using DistDb.Node.Backups.Archive;
+using DistDb.Node.Backups.Encryption;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
-using DistDb.Node.Encryption;
-using DistDb.Node.Platform;
+using DistDb.Node.Engine;
+using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Tools.Backup;
 

@@ -2,10 +2,10 @@ using System.Globalization;
 using System.Security.Cryptography;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Backups;
+using DistDb.Node.Backups.Encryption;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Disk;
-using DistDb.Node.Encryption;
-using DistDb.Node.Platform;
+using DistDb.Node.Machine.Disk;
+using DistDb.Node.Machine.Platform;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Tools.Backup;

@@ -1,6 +1,6 @@
 using System.CommandLine;
-using DistDb.Node;
-using DistDb.Node.Database;
+using DistDb.Node.Engine;
+using DistDb.Node.Machine.Settings;
 
 namespace DistDb.Tools.Backup;
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using DistDb.Node.Api;
+using DistDb.Node.Backups.Encryption;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Encryption;
 using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Backup;

@@ -1,11 +1,11 @@
 using System.CommandLine;
 using System.Globalization;
-using DistDb.Node.Archive;
 using DistDb.Node.Backups;
-using DistDb.Node.Database;
+using DistDb.Node.Backups.Archive;
+using DistDb.Node.Backups.Encryption;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Encryption;
-using DistDb.Node.Platform;
+using DistDb.Node.Engine;
+using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Tools.Backup;
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
-using DistDb.Node;
-using DistDb.Node.Archive;
-using DistDb.Node.Encryption;
+using DistDb.Node.Backups.Archive;
+using DistDb.Node.Backups.Encryption;
+using DistDb.Node.Machine.Settings;
 
 namespace DistDb.Tools.Backup;
 

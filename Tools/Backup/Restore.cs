@@ -1,12 +1,12 @@
 using System.CommandLine;
 using DistDb.Data;
 using DistDb.Data.Core;
-using DistDb.Node.Archive;
 using DistDb.Node.Backups;
+using DistDb.Node.Backups.Archive;
+using DistDb.Node.Backups.Encryption;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Encryption;
 using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Backup;

@@ -1,7 +1,7 @@
 using System.Text;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Database.Native;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Native;
 using DistDb.Tools.Shell;
 using Microsoft.Data.Sqlite;
 using SQLitePCL;

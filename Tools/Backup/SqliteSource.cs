@@ -1,6 +1,6 @@
 using DistDb.Node.Database.Files;
-using DistDb.Node.Database.Native;
-using DistDb.Node.Database.Statements;
+using DistDb.Node.Engine.Native;
+using DistDb.Node.Engine.Statements;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Tools.Backup;

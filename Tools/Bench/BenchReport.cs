@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
-using DistDb.Node.Telemetry;
+using DistDb.Node.Machine.Telemetry;
 using DistDb.Tools.Client;
 using Spectre.Console;
 

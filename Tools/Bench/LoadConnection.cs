@@ -3,7 +3,7 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Text;
-using DistDb.Node.Tls;
+using DistDb.Node.Machine.Tls;
 
 namespace DistDb.Tools.Bench;
 

@@ -3,8 +3,8 @@ using System.Diagnostics;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Text.Json;
-using DistDb.Node.Telemetry;
-using DistDb.Node.Tls;
+using DistDb.Node.Machine.Telemetry;
+using DistDb.Node.Machine.Tls;
 
 namespace DistDb.Tools.Bench;
 

@@ -6,7 +6,7 @@ using DistDb.Data.Calls;
 using DistDb.Node.Api;
 using DistDb.Node.Api.Admin;
 using DistDb.Node.Api.Status;
-using DistDb.Node.Tls;
+using DistDb.Node.Machine.Tls;
 
 namespace DistDb.Tools.Client;
 

@@ -4,7 +4,7 @@ using System.Text.RegularExpressions;
 using DistDb.Data;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Tls;
+using DistDb.Node.Machine.Tls;
 using DistDb.Tools.NodeCommands;
 
 namespace DistDb.Tools.Client;

@@ -1,5 +1,5 @@
 using DistDb.Node.Api.WebConsole;
-using DistDb.Node.Platform;
+using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Tools.Launcher;
 

@@ -1,5 +1,5 @@
-using DistDb.Node;
-using DistDb.Node.Platform;
+using DistDb.Node.Host;
+using DistDb.Node.Machine.Platform;
 using DistDb.Node.Storage;
 
 namespace DistDb.Tools.Launcher;

@@ -2,7 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Net;
 using System.Runtime.InteropServices;
-using DistDb.Node;
+using DistDb.Node.Host;
 
 namespace DistDb.Tools.Launcher;
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Security.Cryptography;
-using DistDb.Node;
-using DistDb.Node.ObjectStorage;
+using DistDb.Node.Backups.ObjectStorage;
+using DistDb.Node.Host;
 
 namespace DistDb.Tools.Launcher;
 

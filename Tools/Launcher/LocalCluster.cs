@@ -3,9 +3,9 @@ using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using DistDb.Node.Api;
-using DistDb.Node.Platform;
+using DistDb.Node.Machine.Platform;
+using DistDb.Node.Machine.Tls;
 using DistDb.Node.Storage;
-using DistDb.Node.Tls;
 
 namespace DistDb.Tools.Launcher;
 

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Security.Cryptography;
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Platform;
+using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Tools.Launcher;
 

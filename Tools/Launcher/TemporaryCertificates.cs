@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using DistDb.Node.Platform;
-using DistDb.Node.Tls;
+using DistDb.Node.Machine.Platform;
+using DistDb.Node.Machine.Tls;
 
 namespace DistDb.Tools.Launcher;
 

@@ -1,7 +1,7 @@
 using DistDb.Data;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Admin;
-using DistDb.Node.Database.Statements;
+using DistDb.Node.Engine.Statements;
 using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Migrate;

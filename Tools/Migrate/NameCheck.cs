@@ -1,6 +1,6 @@
 using DistDb.Data;
 using DistDb.Data.Core;
-using DistDb.Node.Database.Statements;
+using DistDb.Node.Engine.Statements;
 using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Migrate;

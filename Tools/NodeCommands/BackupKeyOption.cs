@@ -1,6 +1,6 @@
 using System.CommandLine;
-using DistDb.Node;
-using DistDb.Node.Encryption;
+using DistDb.Node.Backups.Encryption;
+using DistDb.Node.Machine.Settings;
 
 namespace DistDb.Tools.NodeCommands;
 

@@ -1,8 +1,8 @@
 using System.CommandLine;
-using DistDb.Node;
-using DistDb.Node.Archive;
 using DistDb.Node.Backups;
-using DistDb.Node.Settings;
+using DistDb.Node.Backups.Archive;
+using DistDb.Node.Host;
+using DistDb.Node.Machine.Settings;
 
 namespace DistDb.Tools.NodeCommands;
 

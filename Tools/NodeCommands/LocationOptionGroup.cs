@@ -1,7 +1,8 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Net;
-using DistDb.Node;
+using DistDb.Node.Host;
+using DistDb.Node.Machine.Settings;
 using DistDb.Node.Raft;
 using DistDb.Node.Transport;
 

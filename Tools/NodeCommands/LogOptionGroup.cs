@@ -1,6 +1,6 @@
 using System.CommandLine;
-using DistDb.Node;
-using DistDb.Node.Telemetry;
+using DistDb.Node.Machine.Settings;
+using DistDb.Node.Machine.Telemetry;
 
 namespace DistDb.Tools.NodeCommands;
 

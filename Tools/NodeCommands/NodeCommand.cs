@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
-using DistDb.Node;
+using DistDb.Node.Host;
+using DistDb.Node.Machine.Settings;
 using DistDb.Tools.Launcher;
 
 namespace DistDb.Tools.NodeCommands;

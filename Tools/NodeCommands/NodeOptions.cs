@@ -1,7 +1,7 @@
 using System.CommandLine;
-using DistDb.Node;
+using DistDb.Node.Host;
+using DistDb.Node.Machine.Settings;
 using DistDb.Node.Raft;
-using DistDb.Node.Settings;
 
 namespace DistDb.Tools.NodeCommands;
 

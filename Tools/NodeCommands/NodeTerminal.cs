@@ -1,6 +1,6 @@
 using DistDb.Data;
-using DistDb.Node;
-using DistDb.Node.Platform;
+using DistDb.Node.Host;
+using DistDb.Node.Machine.Platform;
 using DistDb.Tools.Client;
 using DistDb.Tools.Shell;
 

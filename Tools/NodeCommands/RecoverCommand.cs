@@ -1,9 +1,10 @@
 using System.CommandLine;
-using DistDb.Node;
-using DistDb.Node.Database;
-using DistDb.Node.Platform;
+using DistDb.Node.Backups.Recovery;
+using DistDb.Node.Engine;
+using DistDb.Node.Host;
+using DistDb.Node.Machine.Platform;
+using DistDb.Node.Machine.Settings;
 using DistDb.Node.Raft;
-using DistDb.Node.Recovery;
 using DistDb.Node.Storage;
 
 namespace DistDb.Tools.NodeCommands;

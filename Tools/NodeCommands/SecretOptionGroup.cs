@@ -1,6 +1,7 @@
 using System.CommandLine;
-using DistDb.Node;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Host;
+using DistDb.Node.Machine.Settings;
 using DistDb.Node.Storage;
 
 namespace DistDb.Tools.NodeCommands;

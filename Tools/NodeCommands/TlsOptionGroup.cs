@@ -1,6 +1,7 @@
 using System.CommandLine;
-using DistDb.Node;
-using DistDb.Node.Tls;
+using DistDb.Node.Host;
+using DistDb.Node.Machine.Settings;
+using DistDb.Node.Machine.Tls;
 
 namespace DistDb.Tools.NodeCommands;
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
-using DistDb.Node;
-using DistDb.Node.Settings;
+using DistDb.Node.Host;
+using DistDb.Node.Machine.Settings;
 
 namespace DistDb.Tools.NodeCommands;
 

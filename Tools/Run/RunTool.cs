@@ -6,7 +6,7 @@ using DistDb.Data;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Admin;
 using DistDb.Node.Commands;
-using DistDb.Node.Platform;
+using DistDb.Node.Machine.Platform;
 using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Run;

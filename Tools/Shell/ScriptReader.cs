@@ -4,7 +4,7 @@ using System.Runtime.CompilerServices;
 using System.Text;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Database.Statements;
+using DistDb.Node.Engine.Statements;
 
 namespace DistDb.Tools.Shell;
 

@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Text.RegularExpressions;
 using DistDb.Data;
 using DistDb.Data.Core;
-using DistDb.Node.Database.Statements;
+using DistDb.Node.Engine.Statements;
 using DistDb.Tools.Backup;
 
 namespace DistDb.Tools.Shell;

@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using DistDb.Bench.Compare;
-using DistDb.Node.Telemetry;
+using DistDb.Node.Machine.Telemetry;
 using DistDb.Tools;
 
 namespace DistDb.Bench.Applications;

@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using System.Net.Sockets;
-using DistDb.Node.Telemetry;
+using DistDb.Node.Machine.Telemetry;
 using DistDb.Tools;
 using static DistDb.Bench.Compare.DqliteConnection;
 

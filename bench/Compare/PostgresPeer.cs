@@ -1,5 +1,5 @@
 using System.Globalization;
-using DistDb.Node.Telemetry;
+using DistDb.Node.Machine.Telemetry;
 using DistDb.Tools;
 
 namespace DistDb.Bench.Compare;

@@ -1,6 +1,6 @@
 using System.Diagnostics;
-using DistDb.Node.Database;
-using DistDb.Node.Telemetry;
+using DistDb.Node.Engine;
+using DistDb.Node.Machine.Telemetry;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Bench.Compare;

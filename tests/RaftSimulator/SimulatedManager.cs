@@ -1,5 +1,5 @@
+using DistDb.Node.Cluster.Members;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Members;
 using DistDb.Node.Transport;
 
 namespace DistDb.Tests.RaftSimulator;

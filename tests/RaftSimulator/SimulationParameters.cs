@@ -1,3 +1,4 @@
+using DistDb.Node.Cluster.Members;
 using DistDb.Node.Raft;
 
 namespace DistDb.Tests.RaftSimulator;
@@ -18,7 +19,7 @@ internal sealed record SimulationParameters
     public bool KeepsLearners { get; private init; }
 
     /// <summary>
-    /// Whether the product's <see cref="Node.Replication.Members.MembershipPolicy"/> decides all changes of the membership. Otherwise
+    /// Whether the product's <see cref="MembershipPolicy"/> decides all changes of the membership. Otherwise
     /// leaders also demote voters and delay promotions at will, which tests the Raft core harder.
     /// </summary>
     public bool RunsMembershipPolicy { get; private init; }

@@ -1,10 +1,10 @@
 using DistDb.Data.Core;
-using DistDb.Node.Archive;
+using DistDb.Node.Backups.Archive;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Reads;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Engine;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Scenarios;

@@ -1,7 +1,6 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Support;
 using static DistDb.Tests.Scenarios.LeadershipWindowTests;
 

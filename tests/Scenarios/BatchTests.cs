@@ -1,7 +1,7 @@
 using DistDb.Data.Core;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
 using DistDb.Tests.Simulator;
 using DistDb.Tests.Support;

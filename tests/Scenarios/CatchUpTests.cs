@@ -1,9 +1,9 @@
+using DistDb.Node.Backups.Recovery;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Recovery;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Status;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Requests.Readiness;
+using DistDb.Node.Requests.Reads;
 using DistDb.Node.Transport;
 using DistDb.Tests.Simulator;
 using DistDb.Tests.Support;

@@ -1,9 +1,9 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Changes;
+using DistDb.Node.Engine.Changes;
+using DistDb.Node.Host;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Requests.Reads;
 
 namespace DistDb.Tests.Scenarios;
 

@@ -1,11 +1,12 @@
 using DistDb.Data.Core;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Database.Native;
-using DistDb.Node.Replication.Integrity;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Transactions;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Engine.Native;
+using DistDb.Node.Lanes.Transactions;
+using DistDb.Node.Repair.Integrity;
+using DistDb.Node.Requests.Reads;
+using DistDb.Node.Requests.Transactions;
 using DistDb.Node.Transport;
 using DistDb.Tests.Support;
 using static DistDb.Tests.Scenarios.TenantCluster;

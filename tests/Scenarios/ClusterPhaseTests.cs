@@ -1,8 +1,8 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Engine;
 
 namespace DistDb.Tests.Scenarios;
 

@@ -1,4 +1,4 @@
-using DistDb.Node.Replication.Reads;
+using DistDb.Node.Requests.Reads;
 using DistDb.Tests.Support;
 using static DistDb.Tests.Scenarios.LeadershipWindowTests;
 

@@ -1,6 +1,5 @@
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Members;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Cluster;
+using DistDb.Node.Cluster.Members;
 using Microsoft.VisualBasic.FileIO;
 using static DistDb.Tests.Scenarios.ScenarioCluster;
 

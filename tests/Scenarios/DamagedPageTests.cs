@@ -1,9 +1,8 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Engine;
+using DistDb.Node.Requests.Reads;
 using DistDb.Node.Transport;
 using DistDb.Tests.Support;
 using static DistDb.Tests.Scenarios.TenantCluster;

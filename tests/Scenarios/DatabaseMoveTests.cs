@@ -1,12 +1,13 @@
 using System.Security.Cryptography;
 using DistDb.Data.Core;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Host;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Requests.Reads;
+using DistDb.Node.Requests.Transactions;
 using static DistDb.Tests.Scenarios.LeadershipWindowTests;
 
 namespace DistDb.Tests.Scenarios;
@@ -433,7 +434,7 @@ public sealed class DatabaseMoveTests
         Done(await StepAsync(target, id, MoveStep.Activate));
         (await ValueAsync(target)).Should().Be(1);
 
-        async Task<Node.Replication.Transactions.Transaction> BeginAsync(TransactionMode mode, string sql)
+        async Task<Transaction> BeginAsync(TransactionMode mode, string sql)
         {
             var transaction = source[1]
                 .Transactions.Open(
@@ -450,7 +451,7 @@ public sealed class DatabaseMoveTests
             return transaction;
         }
 
-        async Task<Failure?> RunAsync(Node.Replication.Transactions.Transaction transaction, string sql)
+        async Task<Failure?> RunAsync(Transaction transaction, string sql)
         {
             using var memory = source[1].Transactions.Limits.Memory.Open(null);
             return (await transaction.RunAsync(ScenarioCluster.Sql(sql), _limit, memory, default)).Failure;

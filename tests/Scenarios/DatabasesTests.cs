@@ -1,9 +1,9 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
+using DistDb.Node.Host;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Integrity;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Repair.Integrity;
+using DistDb.Node.Requests.Reads;
 using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 

@@ -1,7 +1,6 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Statements;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Engine.Statements;
 using DistDb.Node.Storage;
 using DistDb.Node.Transport;
 using DistDb.Tests.Support;

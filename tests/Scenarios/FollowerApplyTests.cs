@@ -1,5 +1,6 @@
+using DistDb.Node.Cluster;
+using DistDb.Node.Lanes;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Scenarios;

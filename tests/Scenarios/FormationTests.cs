@@ -1,5 +1,4 @@
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Cluster;
 using static DistDb.Tests.Scenarios.ScenarioCluster;
 
 namespace DistDb.Tests.Scenarios;

@@ -1,4 +1,4 @@
-using DistDb.Node.Recovery;
+using DistDb.Node.Backups.Recovery;
 using DistDb.Node.Storage;
 using DistDb.Node.Transport;
 using DistDb.Tests.Simulator;

@@ -1,5 +1,5 @@
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Status;
+using DistDb.Node.Requests.Readiness;
 using DistDb.Tests.Support;
 using static DistDb.Tests.Scenarios.TenantCluster;
 

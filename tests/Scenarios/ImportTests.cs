@@ -1,8 +1,7 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Engine;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Tests.Scenarios;

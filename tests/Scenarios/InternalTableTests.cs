@@ -1,5 +1,5 @@
-using DistDb.Node.Database;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Cluster;
+using DistDb.Node.Engine;
 using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 

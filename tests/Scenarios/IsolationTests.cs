@@ -1,9 +1,9 @@
 using DistDb.Data.Core;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Transactions;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Requests.Reads;
+using DistDb.Node.Requests.Transactions;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Scenarios;

@@ -1,12 +1,13 @@
 using DistDb.Data.Core;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Integrity;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Engine;
+using DistDb.Node.Host;
+using DistDb.Node.Lanes;
+using DistDb.Node.Repair.Integrity;
+using DistDb.Node.Requests.Reads;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Scenarios;

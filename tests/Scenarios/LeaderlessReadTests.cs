@@ -1,6 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Reads;
+using DistDb.Node.Requests.Reads;
 using static DistDb.Tests.Scenarios.LeadershipWindowTests;
 
 namespace DistDb.Tests.Scenarios;

@@ -1,6 +1,6 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
 using DistDb.Tests.Simulator;
 using DistDb.Tests.Support;

@@ -1,5 +1,5 @@
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Reads;
+using DistDb.Node.Requests.Reads;
 using static DistDb.Tests.Scenarios.LeadershipWindowTests;
 
 namespace DistDb.Tests.Scenarios;

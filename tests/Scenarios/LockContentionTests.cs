@@ -1,9 +1,10 @@
 using DistDb.Data.Core;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
+using DistDb.Node.Host;
+using DistDb.Node.Lanes.Transactions;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Transactions;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Requests.Transactions;
 using DistDb.Node.Transport;
 using DistDb.Tests.Support;
 using static DistDb.Tests.Scenarios.LeadershipWindowTests;

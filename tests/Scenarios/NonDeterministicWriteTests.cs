@@ -1,11 +1,12 @@
 using DistDb.Data.Core;
+using DistDb.Node.Cluster;
+using DistDb.Node.Cluster.Health;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Replication.Integrity;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Status;
-using DistDb.Node.Replication.Transactions;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Lanes.Transactions;
+using DistDb.Node.Repair.Integrity;
+using DistDb.Node.Requests.Readiness;
+using DistDb.Node.Requests.Reads;
 using DistDb.Node.Transport;
 using DistDb.Tests.Support;
 using static DistDb.Tests.Scenarios.TenantCluster;

@@ -1,5 +1,5 @@
+using DistDb.Node.Lanes;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Support;
 using Microsoft.Data.Sqlite;
 using static DistDb.Tests.Scenarios.TenantCluster;

@@ -1,9 +1,9 @@
 using System.Security.Cryptography;
 using DistDb.Data.Core;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Requests.Reads;
 using DistDb.Node.Transport;
 using DistDb.Tests.Support;
 

@@ -1,7 +1,6 @@
-using DistDb.Node.Database;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Cluster;
+using DistDb.Node.Engine;
+using DistDb.Node.Requests.Reads;
 using DistDb.Tests.Support;
 using DistDb.Tests.Unit.Database;
 using static DistDb.Tests.Scenarios.ScenarioCluster;

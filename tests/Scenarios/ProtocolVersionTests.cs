@@ -1,9 +1,9 @@
 using DistDb.Data.Core;
+using DistDb.Node.Backups.Recovery;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
+using DistDb.Node.Host;
 using DistDb.Node.Raft;
-using DistDb.Node.Recovery;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Writes;
 using DistDb.Node.Storage;
 using DistDb.Node.Transport;
 using DistDb.Tests.Support;

@@ -1,8 +1,8 @@
 using DistDb.Data.Core;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Host;
+using DistDb.Node.Requests.Reads;
 using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 

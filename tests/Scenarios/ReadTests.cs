@@ -1,7 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Reads;
+using DistDb.Node.Requests.Reads;
 using DistDb.Tests.Support;
 using Microsoft.Data.Sqlite;
 using static DistDb.Tests.Scenarios.LeadershipWindowTests;

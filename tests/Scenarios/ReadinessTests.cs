@@ -1,6 +1,6 @@
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Status;
+using DistDb.Node.Requests.Readiness;
+using DistDb.Node.Requests.Reads;
 using static DistDb.Tests.Scenarios.TenantCluster;
 
 namespace DistDb.Tests.Scenarios;

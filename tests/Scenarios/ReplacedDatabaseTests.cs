@@ -1,7 +1,7 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Requests.Reads;
 using DistDb.Tests.Support;
 using static DistDb.Tests.Scenarios.LeadershipWindowTests;
 

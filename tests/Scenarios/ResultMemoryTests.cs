@@ -1,7 +1,7 @@
 using DistDb.Data.Core;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Engine;
 
 namespace DistDb.Tests.Scenarios;
 

@@ -1,8 +1,9 @@
 using DistDb.Data.Core;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Transactions;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Lanes.Transactions;
+using DistDb.Node.Requests.Reads;
+using DistDb.Node.Requests.Transactions;
 using DistDb.Node.Transport;
 using DistDb.Tests.Support;
 

@@ -1,5 +1,5 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Scenarios;

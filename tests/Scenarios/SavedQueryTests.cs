@@ -1,6 +1,6 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Tests.Scenarios;
 

@@ -1,6 +1,6 @@
 using DistDb.Data.Core;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Scenarios;

@@ -1,6 +1,5 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
 
 namespace DistDb.Tests.Scenarios;

@@ -1,7 +1,7 @@
 using DistDb.Data.Core;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Replication.Writes;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Tests.Scenarios;

@@ -1,5 +1,5 @@
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Reads;
+using DistDb.Node.Requests.Reads;
 using DistDb.Tests.Simulator;
 using static DistDb.Tests.Scenarios.TenantCluster;
 

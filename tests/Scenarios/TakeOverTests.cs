@@ -1,7 +1,8 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Replication.Transactions;
+using DistDb.Node.Lanes.Transactions;
+using DistDb.Node.Requests.Transactions;
 using DistDb.Tests.Support;
 using static DistDb.Tests.Scenarios.LeadershipWindowTests;
 using static DistDb.Tests.Scenarios.LockContentionTests;

@@ -1,6 +1,6 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Engine;
 
 namespace DistDb.Tests.Scenarios;
 

@@ -1,8 +1,8 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Writes;
-using DistDb.Node.Telemetry;
+using DistDb.Node.Cluster;
+using DistDb.Node.Machine.Telemetry;
+using DistDb.Node.Requests.Reads;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Scenarios;

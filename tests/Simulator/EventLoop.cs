@@ -1,5 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
-using DistDb.Node.Database;
+using DistDb.Node.Engine;
 
 namespace DistDb.Tests.Simulator;
 

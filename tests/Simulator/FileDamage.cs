@@ -1,5 +1,5 @@
-using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Engine;
 using DistDb.Node.Transport;
 using DistDb.Tests.Support;
 using Microsoft.Data.Sqlite;

@@ -1,6 +1,7 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
+using DistDb.Node.Host;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
 using DistDb.Node.Transport;
 
 namespace DistDb.Tests.Simulator;

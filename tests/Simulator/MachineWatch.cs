@@ -1,5 +1,5 @@
+using DistDb.Node.Host;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
 using DistDb.Node.Storage;
 
 namespace DistDb.Tests.Simulator;

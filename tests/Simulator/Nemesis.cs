@@ -1,11 +1,10 @@
 using System.Diagnostics;
 using System.Runtime.InteropServices;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Native;
-using DistDb.Node.Disk;
+using DistDb.Node.Engine.Native;
+using DistDb.Node.Host;
+using DistDb.Node.Machine.Disk;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
 
 namespace DistDb.Tests.Simulator;

@@ -1,10 +1,10 @@
 using System.Runtime.CompilerServices;
+using DistDb.Node.Cluster;
+using DistDb.Node.Cluster.Consensus;
 using DistDb.Node.Commands;
+using DistDb.Node.Host;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Consensus;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Requests.Reads;
 using DistDb.Node.Storage;
 
 namespace DistDb.Tests.Simulator;

@@ -1,8 +1,8 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
+using DistDb.Node.Host;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Requests.Reads;
 using DistDb.Tests.Support.Sql;
 using Microsoft.Extensions.Logging;
 

@@ -1,7 +1,7 @@
 using DistDb.Data;
 using DistDb.Data.Calls;
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Cluster;
 
 namespace DistDb.Tests.Simulator;
 

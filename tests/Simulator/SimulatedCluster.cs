@@ -1,7 +1,8 @@
-using DistDb.Node.Database;
+using DistDb.Node.Cluster;
 using DistDb.Node.Database.Comparison;
+using DistDb.Node.Engine;
+using DistDb.Node.Host;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
 using DistDb.Tests.Support;
 using Microsoft.Extensions.Logging;
 

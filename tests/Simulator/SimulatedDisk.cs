@@ -1,4 +1,5 @@
-using DistDb.Node.Disk;
+using DistDb.Node.Machine.Disk;
+using DistDb.Node.Machine.Platform;
 using DistDb.Node.Storage;
 using DistDb.Tests.Support;
 
@@ -44,7 +45,7 @@ internal sealed class SimulatedDisk(EventLoop loop, NodeFolder folder) : IDispos
     /// <summary>What a power failure would leave of the files; null if there are no power failures, which saves time.</summary>
     public SyncedFiles? Synced { get; set; }
 
-    /// <inheritdoc cref="Node.Platform.NodeRuntime.Sync"/>
+    /// <inheritdoc cref="NodeRuntime.Sync"/>
     public void Sync(string path, Action sync)
     {
         // Other files are synced under plain locks. A thread that waits for one of those would stop the whole simulation.
@@ -69,7 +70,7 @@ internal sealed class SimulatedDisk(EventLoop loop, NodeFolder folder) : IDispos
         Syncing?.Invoke(path);
     }
 
-    /// <inheritdoc cref="Node.Platform.NodeRuntime.MeasureDisk"/>
+    /// <inheritdoc cref="NodeRuntime.MeasureDisk"/>
     public (long Free, long Capacity) Measure() => (Math.Max(0, CapacityBytes - _foreignBytes - CountFileBytes()), CapacityBytes);
 
     /// <summary>

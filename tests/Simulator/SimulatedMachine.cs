@@ -1,7 +1,8 @@
-using DistDb.Node.Archive;
-using DistDb.Node.Database;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Members;
+using DistDb.Node.Backups.Archive;
+using DistDb.Node.Cluster;
+using DistDb.Node.Cluster.Members;
+using DistDb.Node.Engine;
+using DistDb.Node.Host;
 using DistDb.Node.Storage;
 using Microsoft.Extensions.Logging;
 

@@ -1,5 +1,6 @@
-using DistDb.Node.Database;
-using DistDb.Node.Replication;
+using DistDb.Node.Cluster;
+using DistDb.Node.Engine;
+using DistDb.Node.Host;
 using DistDb.Node.Storage;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;

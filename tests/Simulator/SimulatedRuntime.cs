@@ -1,4 +1,4 @@
-using DistDb.Node.Platform;
+using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Tests.Simulator;
 

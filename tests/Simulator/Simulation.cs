@@ -1,10 +1,10 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
+using DistDb.Node.Host;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Integrity;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Status;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Repair.Integrity;
+using DistDb.Node.Requests.Readiness;
+using DistDb.Node.Requests.Reads;
 using DistDb.Node.Transport;
 using DistDb.Tests.Simulator.Workloads;
 using DistDb.Tests.Support;

@@ -1,5 +1,5 @@
-using DistDb.Node.Database;
-using DistDb.Node.Replication;
+using DistDb.Node.Cluster;
+using DistDb.Node.Engine;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Simulator;

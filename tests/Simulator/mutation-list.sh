@@ -3,37 +3,37 @@
 # compiled together, so a replacement must behave like the original code whenever BUG is false.
 
 # Broken rules of repair.
-mutate waits-for-dead-sender 66 Replication/Snapshots/SnapshotReceiver.cs '|| isArriving ||' \
+mutate waits-for-dead-sender 66 Repair/Snapshots/SnapshotReceiver.cs '|| isArriving ||' \
   '|| (BUG ? now - _transfer?.ReceivedAtMs < 10_000 : isArriving) ||'
 mutate outdated-file-kept 2 Database/DatabaseSet.cs 'else if (PositionOf(name) == position' '@ || BUG'
-mutate log-not-kept 2 Replication/MemberHoldings.cs 'isReadReplica ? null : FindDispensableByVoters' 'BUG || @'
-mutate skipped-entries-forgotten 8 Replication/Writes/WriteSteps.cs 'entries.TryCatchUp(worker, snapshot.Index)' 'BUG || @'
-mutate snapshot-skips-needed-entries 8 Replication/MemberHoldings.cs 'LogIndex.Max(dispensable, deleted)' 'BUG ? index : @'
+mutate log-not-kept 2 Repair/MemberHoldings.cs 'isReadReplica ? null : FindDispensableByVoters' 'BUG || @'
+mutate skipped-entries-forgotten 8 Host/WriteSteps.cs 'entries.TryCatchUp(worker, snapshot.Index)' 'BUG || @'
+mutate snapshot-skips-needed-entries 8 Repair/MemberHoldings.cs 'LogIndex.Max(dispensable, deleted)' 'BUG ? index : @'
 
 # Broken rules for replicas that differ.
-mutate one-database-unready 32 Replication/Status/NodeReadiness.cs 'IsCatchingUp ||' '(BUG ? preference.HasMoreTrouble : IsCatchingUp) ||'
-mutate backup-needs-all 20 Replication/Transfers/DatabaseBackups.cs 'Refusal(name ?? DatabaseName.Cluster)' \
+mutate one-database-unready 32 Requests/Readiness/NodeReadiness.cs 'IsCatchingUp ||' '(BUG ? preference.HasMoreTrouble : IsCatchingUp) ||'
+mutate backup-needs-all 20 Backups/DatabaseBackups.cs 'Refusal(name ?? DatabaseName.Cluster)' \
   'Refusal(BUG ? name : name ?? DatabaseName.Cluster)'
-mutate marked-file-counts 0 Replication/Integrity/ComparisonTally.cs 'MarkOf(voter) is null' 'BUG || @'
-mutate alarm-allows-writes 47 Replication/Writes/Authority.cs '?? CheckAlarm(database);' '?? (BUG ? null : CheckAlarm(database));'
-mutate mark-is-trouble 32 Replication/Integrity/FileHealth.cs ': !CanRead ? 2' ': !(BUG ? CanServe : CanRead) ? 2'
-mutate template-not-confirmed 158 Replication/Transfers/DatabaseBackups.cs 'failure ??= await sources' 'if (!BUG) @'
-mutate move-not-confirmed 1 Replication/Transfers/DatabaseMoves.cs 'await confirming ?? await writing' 'BUG ? await writing : @'
+mutate marked-file-counts 0 Repair/Integrity/ComparisonTally.cs 'MarkOf(voter) is null' 'BUG || @'
+mutate alarm-allows-writes 47 Cluster/Authority.cs '?? CheckAlarm(database);' '?? (BUG ? null : CheckAlarm(database));'
+mutate mark-is-trouble 32 Cluster/Health/FileHealth.cs ': !CanRead ? 2' ': !(BUG ? CanServe : CanRead) ? 2'
+mutate template-not-confirmed 158 Backups/DatabaseBackups.cs 'failure ??= await sources' 'if (!BUG) @'
+mutate move-not-confirmed 1 ../Master/DatabaseMoves.cs 'await confirming ?? await writing' 'BUG ? await writing : @'
 
 # Broken promises of members, disks, readiness and retries.
-mutate founder-does-not-listen 175 Replication/Members/FormationWatch.cs '&& !cluster.HasNewSecret' '@ && !BUG'
-mutate hanging-disk-leads 4 Disk/DiskWatch.cs 'bool IsHanging =>' '@ BUG ? false :'
-mutate ready-without-vote 1 Replication/Status/NodeReadiness.cs '&& !availability.AwaitsVote' '&& (BUG || !availability.AwaitsVote)'
-mutate ready-while-behind 1 Replication/Status/NodeReadiness.cs '&& trips.AreInTime;' '&& (BUG || trips.AreInTime);'
-mutate read-joins-round 0 Replication/Consensus/ReadIndexBatcher.cs '(waiter, _round + 1,' '(waiter, BUG ? _round : _round + 1,'
+mutate founder-does-not-listen 175 Cluster/Members/FormationWatch.cs '&& !cluster.HasNewSecret' '@ && !BUG'
+mutate hanging-disk-leads 4 Machine/Disk/DiskWatch.cs 'bool IsHanging =>' '@ BUG ? false :'
+mutate ready-without-vote 1 Requests/Readiness/NodeReadiness.cs '&& !availability.AwaitsVote' '&& (BUG || !availability.AwaitsVote)'
+mutate ready-while-behind 1 Requests/Readiness/NodeReadiness.cs '&& trips.AreInTime;' '&& (BUG || trips.AreInTime);'
+mutate read-joins-round 0 Cluster/Consensus/ReadIndexBatcher.cs '(waiter, _round + 1,' '(waiter, BUG ? _round : _round + 1,'
 mutate refusal-without-tombstone 23 ../Clients/Data/Routing/Cluster.cs 'await AttemptAsync(KeyTombstone(' 'if (!BUG) @'
 mutate failed-key-unused 5 Api/Hrana/UnusedKeys.cs 'key is not null && _keys' '!BUG && @'
-mutate page-not-checked 1 Database/Native/CountedVfs.cs 'return isUnwritten ||' '@ BUG ||'
+mutate page-not-checked 1 Engine/Native/CountedVfs.cs 'return isUnwritten ||' '@ BUG ||'
 
 # Broken rules of leases.
 lease=Replication/Consensus/ReadLease.cs
 mutate lease-counts-from-answer 1 $lease 'new(askedAt +' 'new((BUG ? runtime.Uptime : askedAt) +'
-mutate lease-of-earlier-round 10 Replication/Consensus/ReadIndexBatcher.cs ' && confirmed.Context == _round' \
+mutate lease-of-earlier-round 10 Cluster/Consensus/ReadIndexBatcher.cs ' && confirmed.Context == _round' \
   ' && (BUG || confirmed.Context == _round)'
 mutate lease-not-held 0 Raft/LeaseHolders.cs 'limit = LogIndex.Min(limit, match);' 'if (!BUG) @'
 mutate lease-ignores-drift 0 Raft/LeaseHolders.cs 'FromMilliseconds(64)' 'FromMilliseconds(BUG ? 50 : 64)'
@@ -51,7 +51,7 @@ mutate change-not-announced 1 Raft/MembershipRules.cs '!before.AnnouncesChange' 
 
 # Broken rules of ids.
 mutate outdated-number-executed 0 Database/Writes/IdempotencyStore.cs 'number > last ||' '(BUG && number < last) || @'
-mutate jump-expires-ids - Replication/Writes/EntryClock.cs 'Math.Abs(nextMs - tickMs - _steadyOffsetMs)' '!BUG && @'
+mutate jump-expires-ids - Lanes/EntryClock.cs 'Math.Abs(nextMs - tickMs - _steadyOffsetMs)' '!BUG && @'
 mutate lag-of-ids-not-stored - Database/Writes/IdempotencyStore.cs 'if (clock.HasNewLag' '@ && !BUG'
 
 # Broken rules of the journal and the commit.
@@ -72,9 +72,9 @@ mutate lock-holder-ahead 0 $transactions/TransactionRunner.cs 'isOvertaken: jour
 mutate overtaken-holder-commits 5 $batches 'isOvertaken: journal.IsPinned' '@ && !BUG'
 mutate deposed-leader-grants-lock 0 $transactions/LockTable.cs 'raft.LeasedIndexAsync(stopped)' \
   'BUG ? Task.FromResult(LogIndex.Zero) : @'
-mutate lock-not-exclusive 0 Replication/Writes/WriteQueue.cs 'lane.LockHolder = granted;' 'if (!BUG) @'
+mutate lock-not-exclusive 0 Lanes/WriteQueue.cs 'lane.LockHolder = granted;' 'if (!BUG) @'
 mutate silent-holder-keeps-lock 2 $transactions/LockTable.cs 'if (held.AskedAt is { } askedAt' 'if (!BUG && held.AskedAt is { } askedAt'
-mutate hanging-node-keeps-lock 4 Replication/Replica.cs '() => Disks.IsHanging' '@ && !BUG'
+mutate hanging-node-keeps-lock 4 Host/Replica.cs '() => Disks.IsHanging' '@ && !BUG'
 mutate unknown-lock-not-released 26 $transactions/NodeLocks.cs 'return reply.Grant is null' '@ || BUG'
 mutate awaited-holder-has-no-limit 5 $transactions/Transaction.cs '_held.Lock is { IsAwaited: true }' '!BUG && @'
 mutate stop-does-not-drain 0 $transactions/TransactionRegistry.cs 'open => !open.IsIdle' '@ && !BUG'
@@ -95,7 +95,7 @@ mutate resumed-with-new-seed 0 $transactions/Transaction.cs 'options.Resumes?.Co
 mutate stale-rowid 0 Database/Writes/TransactionJournal.cs '_ownsRowid |= _rowid is not null' \
   'if (BUG) _ownsRowid &= _rowid is not null; else @'
 mutate violations-not-reset 1 Database/Writes/StatementExecutor.cs 'connection.ResetForeignKeyViolations();' 'if (!BUG) @'
-mutate offline-ignores-schema 11 Database/Statements/UsedSchema.cs 'current.Hash != table.Hash' '@ && !BUG'
+mutate offline-ignores-schema 11 Engine/Statements/UsedSchema.cs 'current.Hash != table.Hash' '@ && !BUG'
 mutate offline-ignores-results 0 Commands/GeneratedKeys.cs 'FindDifference(results[i]) is { } difference' '@ && !BUG'
 
 # Broken rules for deferred entries and closed databases.
@@ -103,8 +103,8 @@ scheduler=Replication/Writes/WriteScheduler.cs
 mutate read-misses-deferred 0 $scheduler 'return deferral is { IsLate' 'return !BUG && deferral is { IsLate'
 mutate subscriber-is-deferred 0 $scheduler '!_host.HasSubscribers(lane)' '(BUG || @)'
 mutate own-write-is-deferred 0 $scheduler '!_pending.HasWritesTo(lane)' '(BUG || @)' '&& _pending.HasWritesTo(name)' '@ && !BUG'
-mutate deferral-outlasts-pause 0 Replication/Writes/Deferral.cs '|| !traffic.IsBusy' '@ && !BUG'
-mutate deferred-entries-lag 11 Replication/Writes/Deferral.cs 'bool IsLate =>' '@ BUG ||'
+mutate deferral-outlasts-pause 0 Lanes/Deferral.cs '|| !traffic.IsBusy' '@ && !BUG'
+mutate deferred-entries-lag 11 Lanes/Deferral.cs 'bool IsLate =>' '@ BUG ||'
 mutate closed-database-not-synced 0 Database/DatabaseSet.cs 'using var lease = _databases.LeaseToSync(name);' \
   'if (BUG && !HasOpen(name)) return; @'
 
@@ -115,7 +115,7 @@ mutate uncommitted-applied 0 $loop 'PublishCommit(ready.CommitIndex);' 'PublishC
 mutate reads-unconfirmed 0 $loop '_reads.Add(' 'if (BUG && _leadership.IsLeader) waiter.TrySetResult(CommitIndex); else @'
 mutate log-not-synced 0 Storage/DiskFile.cs 'void Sync() =>' 'void Sync() { if (!BUG) ReallySync(); } void ReallySync() =>'
 mutate databases-not-synced 2 Database/Files/DatabaseFile.cs 'FileSync.Sync(log, path + "-wal");' 'if (!BUG) @'
-mutate restart-commits-all 1 Replication/Replica.cs 'LogIndex.Max(committed, Log.CommitIndex)' 'BUG ? Log.LastIndex : @'
-mutate installation-forgotten 36 Replication/Replica.cs 'SnapshotInstallation.Recover(folder, Log);' 'if (!BUG) @'
-mutate snapshot-index-wrong 1 Replication/Snapshots/SnapshotSource.cs '= new LogIndex(content.Index);' \
+mutate restart-commits-all 1 Host/Replica.cs 'LogIndex.Max(committed, Log.CommitIndex)' 'BUG ? Log.LastIndex : @'
+mutate installation-forgotten 36 Host/Replica.cs 'SnapshotInstallation.Recover(folder, Log);' 'if (!BUG) @'
+mutate snapshot-index-wrong 1 Repair/Snapshots/SnapshotSource.cs '= new LogIndex(content.Index);' \
   '= new LogIndex(content.Index - (BUG ? 1 : 0));'

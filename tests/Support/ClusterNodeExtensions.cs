@@ -1,12 +1,12 @@
 using DistDb.Node.Api.Hrana;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Engine;
+using DistDb.Node.Host;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Transactions;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Requests.Reads;
+using DistDb.Node.Requests.Transactions;
 
 namespace DistDb.Tests.Support;
 

@@ -1,4 +1,4 @@
-using DistDb.Node.Disk;
+using DistDb.Node.Machine.Disk;
 
 namespace DistDb.Tests.Support;
 

@@ -1,4 +1,4 @@
-using DistDb.Node.Archive;
+using DistDb.Node.Backups.Archive;
 using DistDb.Node.Commands;
 
 namespace DistDb.Tests.Support;

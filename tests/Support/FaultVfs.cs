@@ -1,8 +1,8 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Database.Native;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Native;
 
 namespace DistDb.Tests.Support;
 

@@ -1,7 +1,7 @@
 using System.IO.Hashing;
 using System.Runtime.CompilerServices;
-using DistDb.Node.Database;
-using DistDb.Node.Database.Native;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Native;
 
 namespace DistDb.Tests.Support;
 

@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Runtime.ExceptionServices;
 using System.Text;
 using System.Text.Json;
-using DistDb.Node.Tls;
+using DistDb.Node.Machine.Tls;
 
 namespace DistDb.Tests.Support;
 

@@ -3,7 +3,7 @@ using System.Net;
 using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
-using DistDb.Node.Tls;
+using DistDb.Node.Machine.Tls;
 
 namespace DistDb.Tests.Support;
 

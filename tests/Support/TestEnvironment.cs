@@ -1,5 +1,5 @@
 using System.Runtime.CompilerServices;
-using DistDb.Node.Database;
+using DistDb.Node.Engine;
 
 namespace DistDb.Tests.Support;
 

@@ -1,7 +1,7 @@
 using System.Net;
-using DistDb.Node;
+using DistDb.Node.Host;
+using DistDb.Node.Machine.Telemetry;
 using DistDb.Node.Raft;
-using DistDb.Node.Telemetry;
 using Microsoft.Extensions.Logging;
 
 namespace DistDb.Tests.Support;

@@ -1,11 +1,11 @@
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Status;
+using DistDb.Node.Cluster;
+using DistDb.Node.Cluster.Members;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Integrity;
-using DistDb.Node.Replication.Members;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Repair.Integrity;
+using DistDb.Node.Requests.Writes;
 
 namespace DistDb.Node.Api.Admin;
 

@@ -1,11 +1,14 @@
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
-using DistDb.Node.Database.Statements;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Reads;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Statements;
+using DistDb.Node.Machine;
+using DistDb.Node.Requests;
+using DistDb.Node.Requests.Reads;
 
 namespace DistDb.Node.Api.Admin;
 

@@ -1,8 +1,8 @@
 using System.Text.Json.Serialization;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication;
-using DistDb.Node.Telemetry;
+using DistDb.Node.Machine.Telemetry;
 
 namespace DistDb.Node.Api.Admin;
 

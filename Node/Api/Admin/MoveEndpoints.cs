@@ -1,9 +1,9 @@
 using System.Text.Json.Serialization;
+using DistDb.Master;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Transfers;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Requests.Writes;
 
 namespace DistDb.Node.Api.Admin;
 

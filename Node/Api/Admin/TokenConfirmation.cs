@@ -1,7 +1,8 @@
 using DistDb.Node.Api.Status;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
+using DistDb.Node.Machine;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
 
 namespace DistDb.Node.Api.Admin;
 

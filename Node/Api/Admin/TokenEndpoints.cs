@@ -1,10 +1,10 @@
 using System.Globalization;
 using DistDb.Node.Api.Monitoring;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Requests;
 
 namespace DistDb.Node.Api.Admin;
 

@@ -1,8 +1,7 @@
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Database;
-using DistDb.Node.Platform;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Cluster;
+using DistDb.Node.Engine;
+using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Node.Api.Calls;
 

@@ -2,10 +2,10 @@ using System.Globalization;
 using System.Net.WebSockets;
 using DistDb.Data.Calls;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Status;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Requests;
+using DistDb.Node.Requests.Readiness;
 
 namespace DistDb.Node.Api.Calls;
 

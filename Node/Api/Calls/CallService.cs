@@ -6,10 +6,9 @@ using DistDb.Master;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
 using DistDb.Node.Api.Sessions;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Requests.Reads;
 using ClientResult = DistDb.Data.StatementResult;
 using StatementResult = DistDb.Node.Commands.StatementResult;
 

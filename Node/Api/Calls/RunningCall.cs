@@ -1,10 +1,10 @@
 using DistDb.Data.Calls;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
-using DistDb.Node.Platform;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Engine;
+using DistDb.Node.Machine.Platform;
+using DistDb.Node.Requests.Reads;
 
 namespace DistDb.Node.Api.Calls;
 

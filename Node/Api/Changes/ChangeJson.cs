@@ -1,6 +1,6 @@
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Database.Changes;
+using DistDb.Node.Engine.Changes;
 
 namespace DistDb.Node.Api.Changes;
 

@@ -2,16 +2,17 @@ using System.Diagnostics;
 using System.IO.Pipelines;
 using System.Text;
 using System.Text.Json;
+using DistDb.Master;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
-using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Transfers;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Changes;
+using DistDb.Node.Requests.Offline;
+using DistDb.Node.Requests.Reads;
+using DistDb.Node.Requests.Writes;
 
 namespace DistDb.Node.Api.Changes;
 

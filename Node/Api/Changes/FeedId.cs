@@ -1,5 +1,5 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Changes;
+using DistDb.Node.Engine.Changes;
 
 namespace DistDb.Node.Api.Changes;
 

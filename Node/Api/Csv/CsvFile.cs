@@ -1,7 +1,7 @@
 using System.Text;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
+using DistDb.Node.Engine;
 using Sylvan.Data.Csv;
 
 namespace DistDb.Node.Api.Csv;

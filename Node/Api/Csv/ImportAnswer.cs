@@ -1,5 +1,5 @@
 using System.Text.Json.Serialization;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Cluster;
 
 namespace DistDb.Node.Api.Csv;
 

@@ -8,11 +8,12 @@ using DistDb.Master;
 using DistDb.Node.Api.Admin;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Engine;
+using DistDb.Node.Requests;
+using DistDb.Node.Requests.Reads;
+using DistDb.Node.Requests.Writes;
 
 namespace DistDb.Node.Api.Csv;
 

@@ -1,9 +1,10 @@
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Platform;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Machine;
+using DistDb.Node.Machine.Platform;
+using DistDb.Node.Requests.Writes;
 
 namespace DistDb.Node.Api.Csv;
 

@@ -1,11 +1,12 @@
 using DistDb.Master;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Reads;
+using DistDb.Node.Lanes.Transactions;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Transactions;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Requests.Reads;
+using DistDb.Node.Requests.Transactions;
+using DistDb.Node.Requests.Writes;
 
 namespace DistDb.Node.Api.Hrana;
 

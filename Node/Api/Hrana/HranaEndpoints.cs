@@ -3,10 +3,10 @@ using System.Text.Json;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Sessions;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
-using DistDb.Node.Replication;
+using DistDb.Node.Engine;
 
 namespace DistDb.Node.Api.Hrana;
 

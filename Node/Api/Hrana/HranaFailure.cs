@@ -2,6 +2,7 @@ using System.Text.Json;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
+using DistDb.Node.Engine.Statements;
 
 namespace DistDb.Node.Api.Hrana;
 
@@ -81,12 +82,12 @@ internal sealed record HranaFailure(string Code, string Message, string? Extende
                 > 1 => new("SQL_MANY_STATEMENTS", "SQL string contains more than one statement"),
                 _ => new("ARGS_INVALID", failure.Detail),
             },
-            FailureCode.Forbidden when failure.SqliteCode == Database.Statements.SqliteErrors.ReadOnly => new(
+            FailureCode.Forbidden when failure.SqliteCode == SqliteErrors.ReadOnly => new(
                 "SQLITE_READONLY",
                 failure.Detail
             ),
             FailureCode.Forbidden when failure.SqliteCode is not null => new("SQLITE_AUTH", failure.Detail),
-            FailureCode.Timeout when failure.SqliteCode == Database.Statements.SqliteErrors.Busy => new("SQLITE_BUSY", failure.Detail),
+            FailureCode.Timeout when failure.SqliteCode == SqliteErrors.Busy => new("SQLITE_BUSY", failure.Detail),
             _ => Of(failure),
         };
     }

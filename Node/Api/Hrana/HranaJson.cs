@@ -4,7 +4,7 @@ using System.Text.Unicode;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Statements;
+using DistDb.Node.Engine.Statements;
 
 namespace DistDb.Node.Api.Hrana;
 

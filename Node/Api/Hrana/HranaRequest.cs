@@ -3,8 +3,8 @@ using System.Text;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
-using DistDb.Node.Replication.Reads;
+using DistDb.Node.Engine;
+using DistDb.Node.Requests.Reads;
 
 namespace DistDb.Node.Api.Hrana;
 

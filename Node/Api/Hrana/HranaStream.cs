@@ -1,14 +1,14 @@
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Sessions;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Reads;
-using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Engine.Statements;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Transactions;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Requests.Reads;
+using DistDb.Node.Requests.Transactions;
 
 namespace DistDb.Node.Api.Hrana;
 

@@ -5,8 +5,8 @@ using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Sessions;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
-using DistDb.Node.Replication;
+using DistDb.Node.Engine;
+using DistDb.Node.Machine;
 
 namespace DistDb.Node.Api.Hrana;
 

@@ -1,10 +1,10 @@
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Sessions;
+using DistDb.Node.Api.Status;
+using DistDb.Node.Cluster;
+using DistDb.Node.Cluster.Monitoring;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Monitoring;
-using DistDb.Node.Replication.Status;
 
 namespace DistDb.Node.Api.Monitoring;
 

@@ -2,9 +2,10 @@ using System.Net.Sockets;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Cluster;
+using DistDb.Node.Machine;
+using DistDb.Node.Machine.Tls;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Tls;
 
 namespace DistDb.Node.Api.Monitoring;
 

@@ -1,15 +1,16 @@
 using System.Text.Json.Serialization;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Api.Status;
+using DistDb.Node.Cluster;
+using DistDb.Node.Cluster.Monitoring;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
-using DistDb.Node.Database.Statements;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Monitoring;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Status;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Statements;
+using DistDb.Node.Requests;
+using DistDb.Node.Requests.Reads;
 
 namespace DistDb.Node.Api.Monitoring;
 

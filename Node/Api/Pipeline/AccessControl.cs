@@ -1,9 +1,9 @@
 using System.Security.Cryptography;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Platform;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Machine.Platform;
+using DistDb.Node.Requests;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
 

@@ -1,6 +1,7 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Machine.Telemetry;
 
 namespace DistDb.Node.Api.Pipeline;
 
@@ -13,7 +14,7 @@ namespace DistDb.Node.Api.Pipeline;
 /// download of one database behind sixty others.
 /// </remarks>
 /// <param name="getTokens">Returns the cluster's tokens; null if they are unknown.</param>
-/// <param name="logger">Has the category <see cref="Telemetry.LogLevels.Audit"/>.</param>
+/// <param name="logger">Has the category <see cref="LogLevels.Audit"/>.</param>
 internal sealed partial class AuditLog(Func<TokenSet?> getTokens, TimeProvider time, ILogger logger) : IDisposable
 {
     /// <summary>The most events of one kind in a minute.</summary>

@@ -1,8 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
 using DistDb.Node.Commands;
-using DistDb.Node.Platform;
-using DistDb.Node.Telemetry;
+using DistDb.Node.Machine.Platform;
+using DistDb.Node.Machine.Telemetry;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 

@@ -1,6 +1,6 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Reads;
+using DistDb.Node.Requests.Reads;
 
 namespace DistDb.Node.Api.Pipeline;
 

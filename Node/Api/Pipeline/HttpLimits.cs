@@ -1,6 +1,6 @@
-using DistDb.Node.Database;
-using DistDb.Node.Platform;
-using DistDb.Node.Settings;
+using DistDb.Node.Engine;
+using DistDb.Node.Machine.Platform;
+using DistDb.Node.Machine.Settings;
 
 namespace DistDb.Node.Api.Pipeline;
 

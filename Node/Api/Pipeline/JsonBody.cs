@@ -1,7 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace DistDb.Node.Api.Pipeline;

@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Text.Json;
 using DistDb.Data.Core;
-using DistDb.Node.Replication;
+using DistDb.Node.Cluster;
 
 namespace DistDb.Node.Api.Pipeline;
 

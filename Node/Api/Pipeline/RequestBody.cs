@@ -1,8 +1,8 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
-using DistDb.Node.Replication;
+using DistDb.Node.Engine;
+using DistDb.Node.Machine;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace DistDb.Node.Api.Pipeline;

@@ -1,6 +1,6 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Statements;
-using DistDb.Node.Disk;
+using DistDb.Node.Engine.Statements;
+using DistDb.Node.Machine.Disk;
 using Microsoft.AspNetCore.Connections.Features;
 
 namespace DistDb.Node.Api.Pipeline;

@@ -2,8 +2,8 @@ using System.Diagnostics;
 using System.Globalization;
 using DistDb.Data.Calls;
 using DistDb.Node.Api.Query;
+using DistDb.Node.Machine.Telemetry;
 using DistDb.Node.Raft;
-using DistDb.Node.Telemetry;
 
 namespace DistDb.Node.Api.Pipeline;
 

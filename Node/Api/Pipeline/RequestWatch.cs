@@ -1,6 +1,6 @@
 using System.IO.Pipelines;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication.Writes;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace DistDb.Node.Api.Pipeline;

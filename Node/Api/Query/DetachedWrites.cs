@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Api.Query;
 

@@ -2,7 +2,7 @@ using System.Text.Json;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication.Offline;
+using DistDb.Node.Requests.Offline;
 
 namespace DistDb.Node.Api.Query;
 

@@ -1,10 +1,10 @@
 using System.Globalization;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Offline;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Engine;
+using DistDb.Node.Requests;
+using DistDb.Node.Requests.Offline;
 
 namespace DistDb.Node.Api.Query;
 

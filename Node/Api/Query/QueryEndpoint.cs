@@ -3,11 +3,10 @@ using DistDb.Data.Core;
 using DistDb.Master;
 using DistDb.Node.Api.Hrana;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
+using DistDb.Node.Engine;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Api.Query;
 

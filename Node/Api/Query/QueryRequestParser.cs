@@ -3,7 +3,7 @@ using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Structured;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Statements;
+using DistDb.Node.Engine.Statements;
 
 namespace DistDb.Node.Api.Query;
 

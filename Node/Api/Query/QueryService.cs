@@ -2,13 +2,12 @@ using System.Diagnostics;
 using DistDb.Data.Core;
 using DistDb.Master;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
+using DistDb.Node.Engine;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Requests.Reads;
 
 namespace DistDb.Node.Api.Query;
 

@@ -2,7 +2,7 @@ using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Structured;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication.Reads;
+using DistDb.Node.Requests.Reads;
 
 namespace DistDb.Node.Api.Query;
 

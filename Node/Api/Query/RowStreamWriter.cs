@@ -2,10 +2,11 @@ using System.Buffers;
 using System.Diagnostics;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
+using DistDb.Node.Machine;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Reads;
+using DistDb.Node.Requests.Reads;
 
 namespace DistDb.Node.Api.Query;
 

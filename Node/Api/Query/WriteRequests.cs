@@ -1,10 +1,10 @@
 using DistDb.Master;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Transfers;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Engine;
+using DistDb.Node.Requests.Offline;
+using DistDb.Node.Requests.Writes;
 
 namespace DistDb.Node.Api.Query;
 

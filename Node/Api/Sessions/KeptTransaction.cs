@@ -1,5 +1,5 @@
 using DistDb.Data.Core;
-using DistDb.Node.Replication.Transactions;
+using DistDb.Node.Requests.Transactions;
 
 namespace DistDb.Node.Api.Sessions;
 

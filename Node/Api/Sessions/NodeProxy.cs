@@ -3,9 +3,9 @@ using System.Net.Sockets;
 using DistDb.Data;
 using DistDb.Data.Calls;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Cluster;
+using DistDb.Node.Machine.Tls;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Tls;
 using Microsoft.Net.Http.Headers;
 using Answer = DistDb.Data.Calls.Answer;
 

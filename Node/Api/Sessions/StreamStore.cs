@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using DistDb.Node.Api.Hrana;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication;
 
 namespace DistDb.Node.Api.Sessions;
 

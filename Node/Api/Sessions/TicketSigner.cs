@@ -1,6 +1,6 @@
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication.Transactions;
+using DistDb.Node.Lanes.Transactions;
 
 namespace DistDb.Node.Api.Sessions;
 

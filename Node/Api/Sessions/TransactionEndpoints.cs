@@ -4,9 +4,9 @@ using DistDb.Data.Core;
 using DistDb.Master;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
-using DistDb.Node.Replication;
+using DistDb.Node.Engine;
 
 namespace DistDb.Node.Api.Sessions;
 

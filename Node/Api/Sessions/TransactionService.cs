@@ -2,13 +2,13 @@ using DistDb.Data.Calls;
 using DistDb.Data.Core;
 using DistDb.Master;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
-using DistDb.Node.Platform;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Transactions;
-using DistDb.Node.Replication.Writes;
-using static DistDb.Node.Replication.Transactions.TransactionStage;
+using DistDb.Node.Engine;
+using DistDb.Node.Lanes.Transactions;
+using DistDb.Node.Machine.Platform;
+using DistDb.Node.Requests.Transactions;
+using static DistDb.Node.Requests.Transactions.TransactionStage;
 
 namespace DistDb.Node.Api.Sessions;
 

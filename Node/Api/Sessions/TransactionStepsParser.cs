@@ -3,9 +3,9 @@ using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
 using DistDb.Node.Commands;
+using DistDb.Node.Lanes.Transactions;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Transactions;
+using DistDb.Node.Requests.Reads;
 
 namespace DistDb.Node.Api.Sessions;
 

@@ -2,9 +2,10 @@ using System.Collections.Immutable;
 using System.Globalization;
 using DistDb.Node.Api.Admin;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Disk;
+using DistDb.Node.Engine;
+using DistDb.Node.Machine.Disk;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Repair.Integrity;
 
 namespace DistDb.Node.Api.Status;
 
@@ -68,7 +69,7 @@ internal static class ClusterDiagnosis
     private static readonly TimeSpan _clockSkewMax = TimeSpan.FromSeconds(5);
 
     /// <summary>The log's time recovers from a smaller error by itself, within about as long.</summary>
-    private const double LogAheadSecondsMax = Database.LogTime.LeadMaxMs / 1000;
+    private const double LogAheadSecondsMax = LogTime.LeadMaxMs / 1000;
 
     /// <summary>Enough time to replace a certificate or a token.</summary>
     private static readonly TimeSpan _validityMin = TimeSpan.FromDays(7);

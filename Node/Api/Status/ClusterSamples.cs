@@ -1,5 +1,3 @@
-using DistDb.Node.Replication.Status;
-
 namespace DistDb.Node.Api.Status;
 
 /// <summary>The cluster's load and lag in the last hour, for the console's charts. Kept only in memory. Thread safe.</summary>

@@ -1,7 +1,6 @@
-using DistDb.Node.Platform;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Status;
-using DistDb.Node.Telemetry;
+using DistDb.Node.Machine.Platform;
+using DistDb.Node.Machine.Telemetry;
+using DistDb.Node.Requests;
 
 namespace DistDb.Node.Api.Status;
 

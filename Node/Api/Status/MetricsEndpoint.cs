@@ -1,6 +1,6 @@
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
-using DistDb.Node.Telemetry;
+using DistDb.Node.Machine.Telemetry;
 
 namespace DistDb.Node.Api.Status;
 

@@ -1,11 +1,10 @@
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Database;
-using DistDb.Node.Platform;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Status;
-using DistDb.Node.Telemetry;
+using DistDb.Node.Engine;
+using DistDb.Node.Machine;
+using DistDb.Node.Machine.Platform;
+using DistDb.Node.Machine.Telemetry;
 
 namespace DistDb.Node.Api.Status;
 

@@ -1,6 +1,7 @@
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Replication.Integrity;
-using DistDb.Node.Replication.Status;
+using DistDb.Node.Backups;
+using DistDb.Node.Cluster;
+using DistDb.Node.Repair.Integrity;
 
 namespace DistDb.Node.Api.Status;
 
@@ -248,7 +249,7 @@ internal sealed record VersionStatus(string Distdb, string Sqlite, string Dotnet
     /// <summary>The protocol version that the cluster uses.</summary>
     public int? Protocol { get; init; }
 
-    /// <inheritdoc cref="Replication.ClusterTopology.UpgradeObstacle"/>
+    /// <inheritdoc cref="ClusterTopology.UpgradeObstacle"/>
     public string? UpgradeObstacle { get; init; }
 }
 

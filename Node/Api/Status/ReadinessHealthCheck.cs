@@ -1,5 +1,5 @@
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Replication.Status;
+using DistDb.Node.Requests.Readiness;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace DistDb.Node.Api.Status;

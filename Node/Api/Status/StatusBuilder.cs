@@ -3,10 +3,12 @@ using System.Text.Json;
 using DistDb.Node.Api.Admin;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Backups;
+using DistDb.Node.Cluster;
+using DistDb.Node.Cluster.Members;
 using DistDb.Node.Commands;
+using DistDb.Node.Machine;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Status;
+using DistDb.Node.Requests;
 
 namespace DistDb.Node.Api.Status;
 

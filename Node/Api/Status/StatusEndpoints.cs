@@ -1,7 +1,7 @@
 using System.Globalization;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication;
 using Microsoft.AspNetCore.Http.HttpResults;
 
 namespace DistDb.Node.Api.Status;

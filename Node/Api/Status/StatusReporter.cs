@@ -1,5 +1,4 @@
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Status;
+using DistDb.Node.Cluster;
 
 namespace DistDb.Node.Api.Status;
 

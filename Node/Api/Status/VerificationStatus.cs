@@ -1,5 +1,5 @@
 using System.Text.Json.Serialization;
-using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Repair.Integrity;
 
 namespace DistDb.Node.Api.Status;
 

@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Replication;
+using DistDb.Node.Cluster;
 using Microsoft.AspNetCore.Http.HttpResults;
 using Microsoft.AspNetCore.StaticFiles;
 using Microsoft.Net.Http.Headers;

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
-using DistDb.Node.Platform;
+using DistDb.Node.Engine;
+using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Node.Database.Comparison;
 

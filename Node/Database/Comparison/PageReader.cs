@@ -1,4 +1,5 @@
-using DistDb.Node.Database.Native;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Native;
 
 namespace DistDb.Node.Database.Comparison;
 

@@ -1,9 +1,10 @@
 using System.Runtime.InteropServices;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Database.Native;
-using DistDb.Node.Database.Recomputing;
-using DistDb.Node.Database.Statements;
-using DistDb.Node.Disk;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Native;
+using DistDb.Node.Engine.Recomputing;
+using DistDb.Node.Engine.Statements;
+using DistDb.Node.Machine.Disk;
 
 namespace DistDb.Node.Database.Comparison;
 

@@ -1,7 +1,8 @@
 using System.Runtime.ExceptionServices;
-using DistDb.Node.Database.Statements;
-using DistDb.Node.Disk;
-using DistDb.Node.Platform;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Statements;
+using DistDb.Node.Machine.Disk;
+using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Node.Database.Comparison;
 

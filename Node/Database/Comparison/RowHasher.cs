@@ -1,6 +1,7 @@
 using System.IO.Hashing;
 using System.Runtime.InteropServices;
-using DistDb.Node.Database.Native;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Native;
 
 namespace DistDb.Node.Database.Comparison;
 

@@ -1,8 +1,9 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Statements;
-using DistDb.Node.Disk;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Statements;
+using DistDb.Node.Machine.Disk;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Database.Files;

@@ -1,5 +1,5 @@
-using DistDb.Node.Database.Native;
-using DistDb.Node.Database.Statements;
+using DistDb.Node.Engine.Native;
+using DistDb.Node.Engine.Statements;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Database.Files;

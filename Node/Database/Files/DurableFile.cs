@@ -1,6 +1,6 @@
 using System.Text;
-using DistDb.Node.Disk;
-using DistDb.Node.Platform;
+using DistDb.Node.Machine.Disk;
+using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Node.Database.Files;
 

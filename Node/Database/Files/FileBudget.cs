@@ -1,4 +1,5 @@
-using DistDb.Node.Disk;
+using DistDb.Node.Engine;
+using DistDb.Node.Machine.Disk;
 using Microsoft.Data.Sqlite;
 using SQLitePCL;
 

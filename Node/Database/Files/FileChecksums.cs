@@ -1,6 +1,7 @@
-using DistDb.Node.Database.Native;
-using DistDb.Node.Database.Statements;
-using DistDb.Node.Disk;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Native;
+using DistDb.Node.Engine.Statements;
+using DistDb.Node.Machine.Disk;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Database.Files;

@@ -1,5 +1,5 @@
 using System.Buffers.Binary;
-using DistDb.Node.Database.Native;
+using DistDb.Node.Engine.Native;
 
 namespace DistDb.Node.Database.Files;
 

@@ -1,11 +1,12 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Native;
-using DistDb.Node.Database.Recomputing;
-using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Disk;
-using DistDb.Node.Platform;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Native;
+using DistDb.Node.Engine.Recomputing;
+using DistDb.Node.Engine.Statements;
+using DistDb.Node.Machine.Disk;
+using DistDb.Node.Machine.Platform;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Database.Files;

@@ -1,4 +1,5 @@
-using DistDb.Node.Database.Statements;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Statements;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Database.Files;

@@ -1,3 +1,4 @@
+using DistDb.Node.Engine;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Database.Files;

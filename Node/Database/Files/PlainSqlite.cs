@@ -1,8 +1,9 @@
 using DistDb.Data.Core;
-using DistDb.Node.Database.Native;
-using DistDb.Node.Database.Statements;
-using DistDb.Node.Database.Vectors;
-using DistDb.Node.Disk;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Native;
+using DistDb.Node.Engine.Statements;
+using DistDb.Node.Engine.Vectors;
+using DistDb.Node.Machine.Disk;
 using Microsoft.Data.Sqlite;
 using SQLitePCL;
 

@@ -1,3 +1,5 @@
+using DistDb.Node.Engine;
+
 namespace DistDb.Node.Database.Files;
 
 /// <summary>

@@ -3,7 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Disk;
+using DistDb.Node.Machine.Disk;
 
 namespace DistDb.Node.Database.Files;
 

@@ -1,8 +1,9 @@
 using System.Text.RegularExpressions;
 using DistDb.Data.Core;
-using DistDb.Node.Database.Recomputing;
-using DistDb.Node.Database.Statements;
-using DistDb.Node.Settings;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Recomputing;
+using DistDb.Node.Engine.Statements;
+using DistDb.Node.Machine.Settings;
 
 namespace DistDb.Node.Database.Files;
 

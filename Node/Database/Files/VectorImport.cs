@@ -1,5 +1,5 @@
 using DistDb.Data.Core;
-using DistDb.Node.Database.Vectors;
+using DistDb.Node.Engine.Vectors;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Database.Files;

@@ -1,5 +1,5 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Statements;
+using DistDb.Node.Engine.Statements;
 
 namespace DistDb.Node.Database.Reads;
 

@@ -1,10 +1,11 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Changes;
-using DistDb.Node.Database.Statements;
-using DistDb.Node.Disk;
-using DistDb.Node.Platform;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Changes;
+using DistDb.Node.Engine.Statements;
+using DistDb.Node.Machine.Disk;
+using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Node.Database.Reads;
 

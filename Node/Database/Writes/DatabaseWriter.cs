@@ -1,9 +1,10 @@
 using System.Runtime.CompilerServices;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Database.Recomputing;
-using DistDb.Node.Database.Statements;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Changes;
+using DistDb.Node.Engine.Recomputing;
+using DistDb.Node.Engine.Statements;
 
 namespace DistDb.Node.Database.Writes;
 

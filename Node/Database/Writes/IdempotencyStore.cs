@@ -3,7 +3,8 @@ using System.Security.Cryptography;
 using System.Text;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Statements;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Statements;
 
 namespace DistDb.Node.Database.Writes;
 

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using DistDb.Node.Commands;
+using DistDb.Node.Engine;
 
 namespace DistDb.Node.Database.Writes;
 

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using DistDb.Node.Commands;
+using DistDb.Node.Engine;
 
 namespace DistDb.Node.Database.Writes;
 

@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using DistDb.Node.Commands;
+using DistDb.Node.Engine;
 
 namespace DistDb.Node.Database.Writes;
 

@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Security.Cryptography;
 using System.Text;
 using DistDb.Node.Commands;
+using DistDb.Node.Engine;
 
 namespace DistDb.Node.Database.Writes;
 

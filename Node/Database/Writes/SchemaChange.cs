@@ -1,7 +1,8 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Changes;
-using DistDb.Node.Database.Statements;
-using DistDb.Node.Database.Vectors;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Changes;
+using DistDb.Node.Engine.Statements;
+using DistDb.Node.Engine.Vectors;
 
 namespace DistDb.Node.Database.Writes;
 

@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Changes;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Changes;
 
 namespace DistDb.Node.Database.Writes;
 

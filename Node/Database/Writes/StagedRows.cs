@@ -1,6 +1,7 @@
 using System.Globalization;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
+using DistDb.Node.Engine;
 
 namespace DistDb.Node.Database.Writes;
 

@@ -1,8 +1,9 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Changes;
-using DistDb.Node.Database.Statements;
-using DistDb.Node.Disk;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Changes;
+using DistDb.Node.Engine.Statements;
+using DistDb.Node.Machine.Disk;
 
 namespace DistDb.Node.Database.Writes;
 

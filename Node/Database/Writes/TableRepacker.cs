@@ -1,6 +1,7 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Changes;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Changes;
 
 namespace DistDb.Node.Database.Writes;
 

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Security.Cryptography;
 using DistDb.Node.Commands;
+using DistDb.Node.Engine;
 
 namespace DistDb.Node.Database.Writes;
 

@@ -1,6 +1,6 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Statements;
+using DistDb.Node.Engine.Statements;
 
 namespace DistDb.Node.Database.Writes;
 

@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Disk;
+using DistDb.Node.Engine;
+using DistDb.Node.Machine.Disk;
 
 namespace DistDb.Node.Database.Writes;
 

@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Statements;
-using DistDb.Node.Disk;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Statements;
+using DistDb.Node.Machine.Disk;
 
 namespace DistDb.Node.Database.Writes;
 

@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Changes;
-using DistDb.Node.Database.Statements;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Changes;
+using DistDb.Node.Engine.Statements;
 
 namespace DistDb.Node.Database.Writes;
 

@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Statements;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Statements;
 
 namespace DistDb.Node.Database.Writes;
 

@@ -2,8 +2,8 @@ using System.Globalization;
 using System.Text.Json;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Engine;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Tests.Support;

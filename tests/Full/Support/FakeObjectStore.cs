@@ -5,7 +5,7 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Xml.Linq;
 using Amazon.S3;
-using DistDb.Node.ObjectStorage;
+using DistDb.Node.Backups.ObjectStorage;
 using DistDb.S3;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;

@@ -1,4 +1,4 @@
-using DistDb.Node.Database;
+using DistDb.Node.Engine;
 using Xunit.Sdk;
 
 namespace DistDb.Tests.Support;

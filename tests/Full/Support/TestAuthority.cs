@@ -1,7 +1,7 @@
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using DistDb.Node.Tls;
+using DistDb.Node.Machine.Tls;
 
 namespace DistDb.Tests.Support;
 

@@ -1,10 +1,10 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Database.Statements;
-using DistDb.Node.Disk;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Statements;
+using DistDb.Node.Host;
+using DistDb.Node.Machine.Disk;
 
 namespace DistDb.Tests.Simulator.Workloads;
 

@@ -1,6 +1,6 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Requests.Reads;
 using DistDb.Tests.Checkers.Linearizability;
 using DistDb.Tests.Checkers.Linearizability.Models;
 

@@ -1,5 +1,5 @@
-using DistDb.Node.Database;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Cluster;
+using DistDb.Node.Engine;
 
 namespace DistDb.Tests.Simulator.Workloads;
 

@@ -1,7 +1,7 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Replication.Transactions;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Lanes.Transactions;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Simulator.Workloads;

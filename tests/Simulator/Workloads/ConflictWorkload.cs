@@ -1,8 +1,8 @@
 using DistDb.Data.Core;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Transactions;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Host;
+using DistDb.Node.Lanes.Transactions;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Simulator.Workloads;

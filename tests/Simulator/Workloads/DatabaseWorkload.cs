@@ -1,8 +1,8 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Transactions;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Lanes.Transactions;
+using DistDb.Node.Requests.Reads;
 using DistDb.Tests.Checkers.Linearizability;
 
 namespace DistDb.Tests.Simulator.Workloads;

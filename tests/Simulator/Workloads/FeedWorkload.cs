@@ -1,6 +1,6 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Changes;
-using DistDb.Node.Replication.Reads;
+using DistDb.Node.Engine.Changes;
+using DistDb.Node.Requests.Reads;
 
 namespace DistDb.Tests.Simulator.Workloads;
 

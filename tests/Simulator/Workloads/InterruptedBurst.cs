@@ -1,4 +1,5 @@
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Cluster;
+using DistDb.Node.Raft;
 using DistDb.Node.Transport;
 using static DistDb.Tests.Simulator.Workloads.BurstWorkload;
 using TimeoutNow = DistDb.Node.Raft.TimeoutNow;

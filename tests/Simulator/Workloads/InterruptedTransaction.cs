@@ -1,7 +1,8 @@
 using DistDb.Data.Core;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication.Transactions;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Lanes.Transactions;
+using DistDb.Node.Requests.Transactions;
 using DistDb.Node.Transport;
 using DistDb.Tests.Checkers.Linearizability;
 

@@ -1,7 +1,7 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication.Integrity;
-using DistDb.Node.Replication.Status;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Repair.Integrity;
+using DistDb.Node.Requests.Readiness;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Simulator.Workloads;

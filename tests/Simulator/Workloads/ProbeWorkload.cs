@@ -1,11 +1,11 @@
 using DistDb.Data.Core;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Changes;
-using DistDb.Node.Platform;
+using DistDb.Node.Engine.Changes;
+using DistDb.Node.Lanes.Transactions;
+using DistDb.Node.Machine.Platform;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Transactions;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Requests.Reads;
 using DistDb.Tests.Checkers.Linearizability;
 
 namespace DistDb.Tests.Simulator.Workloads;

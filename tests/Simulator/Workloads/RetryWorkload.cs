@@ -4,7 +4,7 @@ using DistDb.Node.Api.Hrana;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Sessions;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
+using DistDb.Node.Engine;
 using DistDb.Tests.Checkers.Linearizability;
 using DistDb.Tests.Support;
 

@@ -1,5 +1,5 @@
 using DistDb.Data.Core;
-using DistDb.Node.Database.Changes;
+using DistDb.Node.Engine.Changes;
 
 namespace DistDb.Tests.Simulator.Workloads;
 

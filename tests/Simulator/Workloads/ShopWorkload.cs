@@ -1,12 +1,12 @@
 using DistDb.Data.Core;
-using DistDb.Node.Archive;
+using DistDb.Node.Backups.Archive;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
-using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Replication.Offline;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Changes;
+using DistDb.Node.Requests.Offline;
+using DistDb.Node.Requests.Reads;
 using DistDb.Node.Transport;
 using DistDb.Tests.Checkers.Linearizability;
 

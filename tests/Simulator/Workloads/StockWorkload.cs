@@ -1,7 +1,7 @@
 using System.Globalization;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication.Offline;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Requests.Offline;
 using DistDb.Tests.Checkers.Linearizability;
 
 namespace DistDb.Tests.Simulator.Workloads;

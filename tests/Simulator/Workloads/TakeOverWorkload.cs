@@ -1,7 +1,9 @@
 using DistDb.Data.Core;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication.Transactions;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Host;
+using DistDb.Node.Lanes.Transactions;
+using DistDb.Node.Requests.Transactions;
 using DistDb.Tests.Checkers.Linearizability;
 using DistDb.Tests.Support;
 
@@ -202,7 +204,7 @@ internal sealed class TakeOverWorkload(RandomCluster cluster, string database) :
             return result;
         }
 
-        private async Task<Failure?> BeginAsync(Node.Replication.ClusterNode node)
+        private async Task<Failure?> BeginAsync(ClusterNode node)
         {
             _transaction = node.Transactions.Open(options with { Resumes = _point.Ticket }, out var failure);
             failure ??= await _transaction!.BeginAsync(Limit, default);

@@ -1,7 +1,7 @@
 using DistDb.Data.Core;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication.Offline;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Requests.Offline;
 using DistDb.Tests.Checkers.Linearizability;
 using DistDb.Tests.Support.Sql;
 

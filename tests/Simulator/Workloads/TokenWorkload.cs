@@ -1,9 +1,9 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Replication.Offline;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Transactions;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Lanes.Transactions;
+using DistDb.Node.Requests.Offline;
+using DistDb.Node.Requests.Reads;
 
 namespace DistDb.Tests.Simulator.Workloads;
 

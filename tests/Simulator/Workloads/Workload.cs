@@ -1,9 +1,9 @@
 using DistDb.Data.Core;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Offline;
-using DistDb.Node.Replication.Transactions;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Engine.Native;
+using DistDb.Node.Lanes.Transactions;
+using DistDb.Node.Requests.Offline;
 using DistDb.Tests.Checkers.Linearizability;
 using DistDb.Tests.Support;
 
@@ -148,7 +148,7 @@ internal abstract class Workload(RandomCluster cluster)
         && (
             failure.Code == FailureCode.Cancelled
             || failure.Detail == InternalErrors.Failure.Detail
-            || (failure.SqliteCode == Node.Database.Native.CountedVfs.WrongChecksum && cluster.HasDamagedFiles)
+            || (failure.SqliteCode == CountedVfs.WrongChecksum && cluster.HasDamagedFiles)
         );
 
     /// <summary>The operator retries or discards the conflicts of a database on a random node.</summary>

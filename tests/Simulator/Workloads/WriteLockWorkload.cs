@@ -1,10 +1,11 @@
 using DistDb.Data.Core;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Host;
+using DistDb.Node.Lanes.Transactions;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Transactions;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Requests.Transactions;
 using DistDb.Node.Transport;
 using DistDb.Tests.Checkers.Linearizability;
 using DistDb.Tests.Support;

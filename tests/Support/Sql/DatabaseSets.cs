@@ -2,6 +2,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Engine;
 
 namespace DistDb.Tests.Support.Sql;
 

@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Engine;
 
 namespace DistDb.Tests.Support.Sql;
 

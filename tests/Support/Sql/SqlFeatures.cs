@@ -1,4 +1,4 @@
-using DistDb.Node.Database;
+using DistDb.Node.Engine;
 using static DistDb.Tests.Support.Sql.SqlStep;
 
 namespace DistDb.Tests.Support.Sql;

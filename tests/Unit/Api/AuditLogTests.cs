@@ -1,6 +1,6 @@
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
-using DistDb.Node.Telemetry;
+using DistDb.Node.Machine.Telemetry;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.AspNetCore.Routing.Patterns;

@@ -1,9 +1,9 @@
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Status;
+using DistDb.Node.Backups;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Replication.Integrity;
-using DistDb.Node.Replication.Status;
+using DistDb.Node.Repair.Integrity;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Unit.Api;

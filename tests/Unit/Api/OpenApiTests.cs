@@ -2,7 +2,6 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using System.Text.RegularExpressions;
-using DistDb.Node;
 using DistDb.Node.Api;
 using DistDb.Node.Api.Admin;
 using DistDb.Node.Api.Csv;
@@ -10,8 +9,10 @@ using DistDb.Node.Api.Monitoring;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
 using DistDb.Node.Api.Status;
+using DistDb.Node.Cluster.Monitoring;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication;
+using DistDb.Node.Host;
+using DistDb.Node.Machine;
 using DistDb.Tests.Support;
 using Microsoft.AspNetCore.Routing;
 
@@ -227,7 +228,7 @@ public sealed partial class OpenApiTests
             var member = Nullable.GetUnderlyingType(property.PropertyType) ?? property.PropertyType;
             var described = schema.GetProperty("properties").GetProperty(property.Name).GetRawText();
             var item = member.IsGenericType && member.GetGenericArguments() is [var only] ? only : member;
-            if (item.Namespace == type.Namespace || item.Namespace == typeof(Node.Replication.Monitoring.ActivityItem).Namespace)
+            if (item.Namespace == type.Namespace || item.Namespace == typeof(ActivityItem).Namespace)
             {
                 described.Should().Contain($"#/components/schemas/{item.Name}\"", $"{type.Name}.{property.Name} is one");
                 CompareRecord(item, seen);

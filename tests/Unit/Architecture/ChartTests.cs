@@ -1,5 +1,5 @@
 using System.Text.RegularExpressions;
-using DistDb.Node.Replication;
+using DistDb.Node.Machine;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Unit.Architecture;

@@ -1,5 +1,5 @@
 using System.Text.RegularExpressions;
-using DistDb.Node;
+using DistDb.Node.Host;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Unit.Architecture;

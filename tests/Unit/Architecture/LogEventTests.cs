@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Reflection;
 using System.Text.RegularExpressions;
-using DistDb.Node;
+using DistDb.Node.Host;
 using DistDb.Tests.Support;
 using Microsoft.Extensions.Logging;
 

@@ -1,4 +1,4 @@
-using DistDb.Node.Archive;
+using DistDb.Node.Backups.Archive;
 
 namespace DistDb.Tests.Unit.Archive;
 

@@ -1,7 +1,7 @@
-using DistDb.Node.Archive;
+using DistDb.Node.Backups.Archive;
+using DistDb.Node.Backups.Encryption;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
-using DistDb.Node.Encryption;
+using DistDb.Node.Engine;
 using DistDb.Node.Raft;
 using DistDb.Tests.Support;
 using Microsoft.Extensions.Time.Testing;

@@ -1,6 +1,6 @@
 using System.Globalization;
-using DistDb.Node;
-using DistDb.Node.Archive;
+using DistDb.Node.Backups.Archive;
+using DistDb.Node.Machine.Settings;
 
 namespace DistDb.Tests.Unit.Archive;
 

@@ -1,8 +1,8 @@
 using System.Formats.Tar;
 using System.Security.Cryptography;
 using System.Text;
-using DistDb.Node.Archive;
 using DistDb.Node.Backups;
+using DistDb.Node.Backups.Archive;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 

@@ -1,8 +1,8 @@
 using System.Globalization;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Engine.Changes;
 using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 

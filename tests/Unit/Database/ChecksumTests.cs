@@ -1,8 +1,8 @@
 using System.Buffers.Binary;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Database.Native;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Native;
 using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 using Microsoft.Data.Sqlite;

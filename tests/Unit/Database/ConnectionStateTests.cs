@@ -1,7 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Reads;
-using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Engine.Statements;
 using DistDb.Tests.Support.Sql;
 
 namespace DistDb.Tests.Unit.Database;

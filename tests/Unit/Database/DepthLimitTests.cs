@@ -1,7 +1,7 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Reads;
+using DistDb.Node.Engine;
 using DistDb.Tests.Support.Sql;
 
 namespace DistDb.Tests.Unit.Database;

@@ -1,7 +1,7 @@
 using System.Reflection;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Engine;
 using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 using static DistDb.Tests.Support.Sql.TestDatabase;

@@ -1,9 +1,9 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Disk;
-using DistDb.Node.Platform;
+using DistDb.Node.Engine;
+using DistDb.Node.Machine.Disk;
+using DistDb.Node.Machine.Platform;
 using DistDb.Tests.Support.Sql;
 using static DistDb.Tests.Support.Sql.TestDatabase;
 

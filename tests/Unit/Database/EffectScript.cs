@@ -3,9 +3,9 @@ using System.IO.Hashing;
 using System.Text;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Engine;
 using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 

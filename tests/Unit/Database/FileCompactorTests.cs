@@ -1,5 +1,5 @@
-using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
+using DistDb.Node.Engine;
 using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 using static DistDb.Tests.Support.Sql.TestDatabase;

@@ -1,8 +1,9 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Native;
 using DistDb.Tests.Support.Sql;
 using Microsoft.Data.Sqlite;
 

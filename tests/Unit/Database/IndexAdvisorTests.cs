@@ -1,5 +1,5 @@
 using DistDb.Node.Database;
-using DistDb.Node.Database.Statements;
+using DistDb.Node.Engine.Statements;
 using DistDb.Tests.Support.Sql;
 
 namespace DistDb.Tests.Unit.Database;

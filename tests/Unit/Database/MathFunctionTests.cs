@@ -1,5 +1,5 @@
 using DistDb.Data.Core;
-using DistDb.Node.Database;
+using DistDb.Node.Engine;
 using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 using Microsoft.Data.Sqlite;

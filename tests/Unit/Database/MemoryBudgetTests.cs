@@ -1,4 +1,4 @@
-using DistDb.Node.Database;
+using DistDb.Node.Engine;
 
 namespace DistDb.Tests.Unit.Database;
 

@@ -1,8 +1,8 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Reads;
-using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Engine.Statements;
 using DistDb.Tests.Support.Sql;
 using static DistDb.Tests.Support.Sql.TestDatabase;
 

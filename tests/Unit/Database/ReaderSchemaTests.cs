@@ -1,6 +1,6 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
+using DistDb.Node.Engine;
 using DistDb.Tests.Support.Sql;
 using static DistDb.Tests.Support.Sql.TestDatabase;
 

@@ -1,5 +1,5 @@
-using DistDb.Node.Database;
-using DistDb.Node.Platform;
+using DistDb.Node.Engine;
+using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Tests.Unit.Database;
 

@@ -1,6 +1,7 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Engine;
 using DistDb.Tests.Support.Sql;
 using static DistDb.Tests.Support.Sql.TestDatabase;
 

@@ -1,4 +1,4 @@
-using DistDb.Node.Database;
+using DistDb.Node.Engine;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Tests.Unit.Database;

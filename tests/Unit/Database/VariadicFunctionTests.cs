@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using DistDb.Node.Database.Native;
+using DistDb.Node.Engine.Native;
 
 namespace DistDb.Tests.Unit.Database;
 

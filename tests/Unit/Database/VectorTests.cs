@@ -1,11 +1,11 @@
 using System.Globalization;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Reads;
-using DistDb.Node.Database.Vectors;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Vectors;
 using DistDb.Tests.Support.Sql;
 
 namespace DistDb.Tests.Unit.Database;

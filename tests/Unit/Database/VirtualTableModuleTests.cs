@@ -1,6 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Reads;
-using DistDb.Node.Database.Statements;
+using DistDb.Node.Engine.Statements;
 using DistDb.Tests.Support.Sql;
 using Microsoft.Data.Sqlite;
 

@@ -1,5 +1,5 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Replication;
 using DistDb.Tests.Support.Sql;
 using static DistDb.Tests.Support.Sql.TestDatabase;
 

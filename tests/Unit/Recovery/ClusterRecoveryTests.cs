@@ -1,8 +1,9 @@
+using DistDb.Node.Backups.Recovery;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Engine;
 using DistDb.Node.Raft;
-using DistDb.Node.Recovery;
 using DistDb.Node.Storage;
 using DistDb.Tests.Support.Sql;
 

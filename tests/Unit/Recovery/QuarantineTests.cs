@@ -1,6 +1,6 @@
-using DistDb.Node.Database;
+using DistDb.Node.Backups.Recovery;
+using DistDb.Node.Engine;
 using DistDb.Node.Raft;
-using DistDb.Node.Recovery;
 using DistDb.Node.Storage;
 
 namespace DistDb.Tests.Unit.Recovery;

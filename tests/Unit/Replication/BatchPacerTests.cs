@@ -1,4 +1,4 @@
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Lanes;
 using Microsoft.Extensions.Time.Testing;
 
 namespace DistDb.Tests.Unit.Replication;

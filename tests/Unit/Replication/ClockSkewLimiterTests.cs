@@ -1,5 +1,5 @@
+using DistDb.Node.Cluster.Consensus;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Consensus;
 
 namespace DistDb.Tests.Unit.Replication;
 

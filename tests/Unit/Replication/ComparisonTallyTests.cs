@@ -1,7 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Repair.Integrity;
 
 namespace DistDb.Tests.Unit.Replication;
 

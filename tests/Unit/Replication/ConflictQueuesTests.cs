@@ -1,6 +1,6 @@
 using DistDb.Data.Core;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Transactions;
+using DistDb.Node.Lanes.Transactions;
+using DistDb.Node.Machine;
 using DistDb.Tests.Support.Sql;
 using Microsoft.Extensions.Time.Testing;
 

@@ -1,5 +1,5 @@
-using DistDb.Node.Platform;
-using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Machine.Platform;
+using DistDb.Node.Repair.Integrity;
 using DistDb.Node.Storage;
 
 namespace DistDb.Tests.Unit.Replication;

@@ -1,5 +1,5 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Replication.Writes;
+using DistDb.Node.Lanes;
 
 namespace DistDb.Tests.Unit.Replication;
 

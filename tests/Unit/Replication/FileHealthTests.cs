@@ -1,6 +1,6 @@
+using DistDb.Node.Cluster.Health;
 using DistDb.Node.Database;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Integrity;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Unit.Replication;

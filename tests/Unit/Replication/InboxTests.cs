@@ -1,4 +1,4 @@
-using DistDb.Node.Replication.Consensus;
+using DistDb.Node.Cluster.Consensus;
 
 namespace DistDb.Tests.Unit.Replication;
 

@@ -1,4 +1,4 @@
-using DistDb.Node.Replication.Monitoring;
+using DistDb.Node.Cluster.Monitoring;
 using Microsoft.Extensions.Time.Testing;
 
 namespace DistDb.Tests.Unit.Replication;

@@ -1,5 +1,6 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
+using DistDb.Node.Repair;
 using DistDb.Node.Transport;
 
 namespace DistDb.Tests.Unit.Replication;

@@ -1,6 +1,6 @@
+using DistDb.Node.Cluster.Members;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Members;
 using DistDb.Node.Transport;
 
 namespace DistDb.Tests.Unit.Replication;

@@ -1,6 +1,6 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
-using DistDb.Node.Replication.Offline;
+using DistDb.Node.Engine;
+using DistDb.Node.Requests.Offline;
 
 namespace DistDb.Tests.Unit.Replication;
 

@@ -1,8 +1,9 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Platform;
+using DistDb.Node.Lanes;
+using DistDb.Node.Machine;
+using DistDb.Node.Machine.Platform;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
 using DistDb.Tests.Support.Sql;
 

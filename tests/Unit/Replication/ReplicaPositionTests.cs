@@ -1,5 +1,5 @@
-using DistDb.Node.Platform;
-using DistDb.Node.Replication;
+using DistDb.Node.Cluster;
+using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Tests.Unit.Replication;
 

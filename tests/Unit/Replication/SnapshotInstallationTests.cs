@@ -1,9 +1,10 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Engine;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Snapshots;
+using DistDb.Node.Repair.Snapshots;
 using DistDb.Node.Storage;
 
 namespace DistDb.Tests.Unit.Replication;

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
+using DistDb.Node.Cluster;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Snapshots;
+using DistDb.Node.Repair.Snapshots;
 using DistDb.Node.Transport;
 using Microsoft.Extensions.Time.Testing;
 

@@ -1,7 +1,7 @@
-using DistDb.Node.Platform;
+using DistDb.Node.Cluster;
+using DistDb.Node.Machine.Platform;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Reads;
+using DistDb.Node.Requests.Reads;
 using Microsoft.Extensions.Time.Testing;
 
 namespace DistDb.Tests.Unit.Replication;

@@ -1,5 +1,5 @@
+using DistDb.Node.Cluster.Monitoring;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication.Monitoring;
 using Microsoft.Extensions.Logging.Testing;
 
 namespace DistDb.Tests.Unit.Replication;

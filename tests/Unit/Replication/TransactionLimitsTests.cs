@@ -1,4 +1,4 @@
-using DistDb.Node.Replication;
+using DistDb.Node.Cluster;
 
 namespace DistDb.Tests.Unit.Replication;
 

@@ -1,6 +1,6 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Repair.Integrity;
 using DistDb.Node.Transport;
 
 namespace DistDb.Tests.Unit.Replication;

@@ -1,7 +1,8 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
+using DistDb.Node.Lanes;
+using DistDb.Node.Machine;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
 using Microsoft.Extensions.Time.Testing;
 

@@ -1,8 +1,8 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
+using DistDb.Node.Lanes;
+using DistDb.Node.Lanes.Transactions;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
-using DistDb.Node.Replication.Transactions;
-using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
 using DistDb.Tests.Support.Sql;
 using Microsoft.Extensions.Time.Testing;

@@ -1,5 +1,5 @@
 using System.Globalization;
-using DistDb.Node.Platform;
+using DistDb.Node.Machine.Platform;
 using DistDb.Node.Storage;
 
 namespace DistDb.Tests.Unit.Storage;

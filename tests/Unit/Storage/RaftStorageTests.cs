@@ -1,11 +1,11 @@
 using System.Globalization;
 using System.IO.Hashing;
 using System.Text;
-using DistDb.Node.Database;
-using DistDb.Node.Disk;
+using DistDb.Node.Engine;
+using DistDb.Node.Machine.Disk;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
 using DistDb.Node.Storage;
+using DistDb.Node.Upgrades;
 using DistDb.Tests.Support;
 using Microsoft.Extensions.Logging.Abstractions;
 

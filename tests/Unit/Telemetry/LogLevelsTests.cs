@@ -1,4 +1,4 @@
-using DistDb.Node.Telemetry;
+using DistDb.Node.Machine.Telemetry;
 using Microsoft.Extensions.Logging;
 
 namespace DistDb.Tests.Unit.Telemetry;

@@ -1,5 +1,5 @@
-using DistDb.Node.Platform;
-using DistDb.Node.Tls;
+using DistDb.Node.Machine.Platform;
+using DistDb.Node.Machine.Tls;
 using DistDb.Tools.Launcher;
 
 namespace DistDb.Tests.Unit.Tools;

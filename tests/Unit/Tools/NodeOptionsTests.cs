@@ -1,8 +1,9 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
-using DistDb.Node;
 using DistDb.Node.Commands;
-using DistDb.Node.Telemetry;
+using DistDb.Node.Host;
+using DistDb.Node.Machine.Settings;
+using DistDb.Node.Machine.Telemetry;
 using DistDb.Tests.Support;
 using DistDb.Tools.NodeCommands;
 using Microsoft.Extensions.Logging;

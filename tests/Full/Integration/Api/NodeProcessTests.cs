@@ -1,4 +1,4 @@
-using DistDb.Node;
+using DistDb.Node.Host;
 using DistDb.Tests.Support;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;

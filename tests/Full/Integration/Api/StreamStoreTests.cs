@@ -1,8 +1,8 @@
 using DistDb.Node.Api.Hrana;
 using DistDb.Node.Api.Sessions;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Engine;
 using DistDb.Tests.Scenarios;
 using DistDb.Tests.Support;
 

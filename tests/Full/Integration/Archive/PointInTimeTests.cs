@@ -1,9 +1,9 @@
 using System.Globalization;
-using DistDb.Node.Archive;
+using DistDb.Node.Backups.Archive;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Database.Writes;
+using DistDb.Node.Engine;
 using DistDb.Node.Raft;
 using DistDb.Tests.Integration.Database;
 using DistDb.Tests.Support;

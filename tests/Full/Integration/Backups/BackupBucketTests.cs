@@ -1,8 +1,8 @@
 using System.Formats.Tar;
 using System.Text;
 using DistDb.Node.Backups;
+using DistDb.Node.Backups.ObjectStorage;
 using DistDb.Node.Database.Files;
-using DistDb.Node.ObjectStorage;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Integration.Backups;

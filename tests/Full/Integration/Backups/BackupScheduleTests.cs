@@ -1,9 +1,8 @@
 using DistDb.Node.Backups;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Disk;
-using DistDb.Node.Replication.Transfers;
+using DistDb.Node.Engine;
+using DistDb.Node.Machine.Disk;
 using DistDb.Tests.Support;
 using Microsoft.Extensions.Logging.Testing;
 

@@ -1,7 +1,6 @@
 using DistDb.Node.Backups;
-using DistDb.Node.Disk;
-using DistDb.Node.Encryption;
-using DistDb.Node.Replication.Transfers;
+using DistDb.Node.Backups.Encryption;
+using DistDb.Node.Machine.Disk;
 
 namespace DistDb.Tests.Integration.Backups;
 

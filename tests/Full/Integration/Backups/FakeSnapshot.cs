@@ -1,6 +1,6 @@
+using DistDb.Node.Backups;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Replication.Transfers;
 
 namespace DistDb.Tests.Integration.Backups;
 

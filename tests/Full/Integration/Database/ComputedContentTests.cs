@@ -1,6 +1,6 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Engine;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Integration.Database;

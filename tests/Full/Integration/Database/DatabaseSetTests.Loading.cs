@@ -3,6 +3,7 @@ using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Engine;
 using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 using Microsoft.Data.Sqlite;

@@ -1,6 +1,7 @@
 using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Engine;
 using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 

@@ -1,12 +1,12 @@
 using System.Globalization;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Reads;
-using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Engine;
+using DistDb.Node.Engine.Native;
+using DistDb.Node.Engine.Statements;
 using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 using Microsoft.Data.Sqlite;

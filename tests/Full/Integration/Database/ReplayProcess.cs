@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Engine;
 
 namespace DistDb.Tests.Integration.Database;
 

@@ -1,8 +1,8 @@
 using System.Globalization;
 using DistDb.Data.Core;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Engine;
 using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 

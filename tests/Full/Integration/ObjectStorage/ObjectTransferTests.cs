@@ -1,5 +1,5 @@
 using System.Text.RegularExpressions;
-using DistDb.Node.ObjectStorage;
+using DistDb.Node.Backups.ObjectStorage;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Integration.ObjectStorage;

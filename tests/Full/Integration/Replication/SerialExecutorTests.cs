@@ -1,6 +1,6 @@
 using System.Diagnostics;
-using DistDb.Node.Platform;
-using DistDb.Node.Replication.Consensus;
+using DistDb.Node.Cluster.Consensus;
+using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Tests.Integration.Replication;
 

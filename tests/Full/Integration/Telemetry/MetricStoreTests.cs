@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
-using DistDb.Node.Telemetry;
+using DistDb.Node.Machine.Telemetry;
 
 namespace DistDb.Tests.Integration.Telemetry;
 

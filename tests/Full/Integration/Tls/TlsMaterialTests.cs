@@ -3,7 +3,7 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using DistDb.Data.Core;
-using DistDb.Node.Tls;
+using DistDb.Node.Machine.Tls;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Integration.Tls;

@@ -1,4 +1,4 @@
-using DistDb.Node.Tls;
+using DistDb.Node.Machine.Tls;
 using DistDb.Tests.Support;
 using Microsoft.Extensions.Logging;
 

@@ -1,6 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
-using DistDb.Node.Platform;
+using DistDb.Node.Machine.Platform;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Integration.Transport;

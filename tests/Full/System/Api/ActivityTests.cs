@@ -2,7 +2,7 @@ using System.Text.Json;
 using Dapper;
 using DistDb.Data;
 using DistDb.Node.Api;
-using DistDb.Node.Replication.Monitoring;
+using DistDb.Node.Cluster.Monitoring;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Api;

@@ -1,5 +1,5 @@
 using System.Collections.Concurrent;
-using DistDb.Node;
+using DistDb.Node.Host;
 using DistDb.Node.Raft;
 using DistDb.Tests.Support;
 using Microsoft.AspNetCore.Builder;

@@ -1,7 +1,7 @@
 using System.Text;
 using DistDb.Node.Api.Query;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Api;

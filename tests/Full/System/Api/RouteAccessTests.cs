@@ -1,9 +1,9 @@
 using System.Net.Http.Headers;
 using System.Text;
 using System.Text.Json;
-using DistDb.Node;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
+using DistDb.Node.Host;
 using DistDb.Tests.Support;
 using Microsoft.AspNetCore.Routing;
 

@@ -1,6 +1,6 @@
 using System.Text.Json;
 using DistDb.Node.Backups;
-using DistDb.Node.Replication.Members;
+using DistDb.Node.Cluster.Members;
 using DistDb.Tests.Support;
 using DistDb.Tools;
 

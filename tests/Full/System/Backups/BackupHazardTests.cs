@@ -2,8 +2,8 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using DistDb.Node.Backups;
+using DistDb.Node.Backups.ObjectStorage;
 using DistDb.Node.Database.Files;
-using DistDb.Node.ObjectStorage;
 using DistDb.Tests.Support;
 using DistDb.Tools;
 

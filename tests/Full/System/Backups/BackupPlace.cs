@@ -1,4 +1,4 @@
-using DistDb.Node.ObjectStorage;
+using DistDb.Node.Backups.ObjectStorage;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Backups;

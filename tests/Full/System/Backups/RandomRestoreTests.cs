@@ -1,5 +1,5 @@
 using System.Globalization;
-using DistDb.Node.Archive;
+using DistDb.Node.Backups.Archive;
 using DistDb.Tests.Support;
 using static DistDb.Tests.System.Backups.ExtendedNode;
 

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using DistDb.Node.Backups.Archive;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Cluster;
@@ -50,7 +51,7 @@ public sealed class BusyDatabaseTests : IDisposable
         var node = cluster.Master;
         cluster.StartAll();
         await cluster.WaitUntilReadyAsync();
-        await Wait.UntilAsync("the archive has begun", () => Directory.Exists(archive) && Node.Archive.ArchiveSegment.List(archive).Any());
+        await Wait.UntilAsync("the archive has begun", () => Directory.Exists(archive) && ArchiveSegment.List(archive).Any());
         var index = (await RunAsync(node, "main", "CREATE TABLE t AS SELECT 1 AS n")).Json.GetProperty("index").GetInt64();
         var stuck = node.ExecAsync("UPDATE t SET n = nap(600000)");
         await Wait.UntilAsync("it runs", async () => (await node.GetAsync("/activity")).Text.Contains("nap(", StringComparison.Ordinal));
@@ -62,7 +63,7 @@ public sealed class BusyDatabaseTests : IDisposable
 
         (await stuck).IsOk.Should().BeFalse();
         node.Log.Should().Contain("did not stop in time");
-        Node.Archive.ArchiveSegment.List(archive).Max(segment => segment.Last.Value).Should().BeGreaterThanOrEqualTo(index);
+        ArchiveSegment.List(archive).Max(segment => segment.Last.Value).Should().BeGreaterThanOrEqualTo(index);
         await cluster.RestartAsync(node);
         (await node.QueryAsync("SELECT n FROM t")).Rows.Should().Be("[[1]]");
     }

@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
-using DistDb.Node.Tls;
+using DistDb.Node.Machine.Tls;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Cluster;

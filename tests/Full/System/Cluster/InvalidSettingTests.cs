@@ -1,5 +1,6 @@
 using System.CommandLine;
-using DistDb.Node;
+using DistDb.Node.Host;
+using DistDb.Node.Machine.Settings;
 using DistDb.Tests.Support;
 using DistDb.Tools.NodeCommands;
 

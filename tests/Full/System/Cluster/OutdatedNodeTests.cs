@@ -1,4 +1,4 @@
-using DistDb.Node.Replication.Members;
+using DistDb.Node.Cluster.Members;
 using DistDb.Tests.Support;
 using Microsoft.VisualBasic.FileIO;
 

@@ -8,7 +8,7 @@ using System.Text.Json;
 using Dapper;
 using DistDb.Data;
 using DistDb.Data.Core;
-using DistDb.Node.Tls;
+using DistDb.Node.Machine.Tls;
 using DistDb.Tests.Support;
 using DistDb.Tools.Client;
 

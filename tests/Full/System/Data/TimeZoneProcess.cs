@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using DistDb.Data;
-using DistDb.Node.Database;
+using DistDb.Node.Engine;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Tests.System.Data;

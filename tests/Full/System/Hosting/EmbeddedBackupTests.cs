@@ -1,7 +1,7 @@
 using Dapper;
 using DistDb.Data;
 using DistDb.Hosting;
-using DistDb.Node;
+using DistDb.Node.Host;
 using DistDb.Tests.Support;
 using Microsoft.Extensions.DependencyInjection;
 using static DistDb.Tests.System.Hosting.ApplicationFolder;

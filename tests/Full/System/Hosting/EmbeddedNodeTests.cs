@@ -3,8 +3,9 @@ using System.Diagnostics.Metrics;
 using System.Net;
 using DistDb.Data;
 using DistDb.Hosting;
-using DistDb.Node;
-using DistDb.Node.Telemetry;
+using DistDb.Node.Host;
+using DistDb.Node.Machine.Platform;
+using DistDb.Node.Machine.Telemetry;
 using DistDb.Tests.Support;
 using DistDb.Tools;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
@@ -118,7 +119,7 @@ public sealed class EmbeddedNodeTests : IDisposable
 
         LoggedEvents().Should().NotContain(OpenEvent);
         using var app = await StartAsync(0, 1);
-        LoggedEvents().Contains(OpenEvent).Should().Be(!DistDb.Node.Platform.HostSystem.Current.IdentifiesClients);
+        LoggedEvents().Contains(OpenEvent).Should().Be(!HostSystem.Current.IdentifiesClients);
         await using var local = await OpenAsync(app);
         (await ReadAsync(local, "SELECT text FROM notes")).Should().Be("kept");
         await using var waiter = ProcessCluster.CreateEmpty();

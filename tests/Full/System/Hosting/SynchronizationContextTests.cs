@@ -1,6 +1,6 @@
 using Dapper;
 using DistDb.Data;
-using DistDb.Node.Database;
+using DistDb.Node.Engine;
 using static DistDb.Tests.System.Hosting.ApplicationFolder;
 
 namespace DistDb.Tests.System.Hosting;

@@ -1,5 +1,5 @@
 using System.Text.Json;
-using DistDb.Node.Telemetry;
+using DistDb.Node.Machine.Telemetry;
 using DistDb.Tests.Support;
 using DistDb.Tools;
 using DistDb.Tools.Bench;

@@ -1,0 +1,14 @@
+namespace DistDb.Node.Cluster;
+
+/// <summary>How far the start of a cluster has progressed, according to a node's databases (docs/adr/0028).</summary>
+internal enum ClusterPhase
+{
+    /// <summary>The databases do not belong to a cluster yet.</summary>
+    Unformed,
+
+    /// <summary>The cluster starts from a backup, which is not completely restored yet.</summary>
+    Restoring,
+
+    /// <summary>The cluster serves clients. It never leaves this phase.</summary>
+    Running,
+}

@@ -1,0 +1,23 @@
+using DistDb.Node.Machine.Platform;
+using Microsoft.Win32.SafeHandles;
+
+namespace DistDb.Node.Machine.Disk;
+
+/// <summary>
+/// Syncs files to disk, and checks the result. .NET's own methods ignore errors of <c>fsync</c> (findings/dotnet-flush-ignores-errors.sh),
+/// so BannedSymbols.txt forbids them. After a failure, the file's content on disk is unknown even if a later sync succeeds: write it again.
+/// </summary>
+internal static class FileSync
+{
+    /// <summary>Writes a stream's buffer, and waits until the file is on disk.</summary>
+    /// <exception cref="IOException">It failed.</exception>
+    public static void Sync(FileStream file)
+    {
+        file.Flush();
+        Sync(file.SafeFileHandle, file.Name);
+    }
+
+    /// <inheritdoc cref="HostSystem.SyncFile"/>
+    public static void Sync(SafeFileHandle file, string path, bool onlyData = false) =>
+        DiskAccount.Of(path).Sync(path, () => HostSystem.Current.SyncFile(file, path, onlyData));
+}

@@ -1,0 +1,136 @@
+using DistDb.Data.Core;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Comparison;
+using DistDb.Node.Raft;
+
+namespace DistDb.Node.Repair.Integrity;
+
+/// <summary>
+/// Encodes reports and results for other nodes. Texts in brackets are optional.
+/// <code>
+/// reports     count, count x (hash: 16 bytes, [damage], has all rows: bool, [problem], mark: bytes, copy arrival,
+///             tables: bytes)
+/// result      index, duration in ms, repairs: bool, outcome: byte, count, count x verdict, count, count x difference,
+///             scope: byte, [database], first index, listed at, database count, checks indexes: bool, needs a verdict: bool
+/// verdict     node, health: byte, [damage], [problem]
+/// difference  database: text, table: text, count, count x node, detail: text
+/// </code>
+/// </summary>
+internal static class VerificationCodec
+{
+    private delegate T ReadItem<T>(ref WireReader reader);
+
+    public static byte[] Encode(IReadOnlyList<DatabaseReport> reports)
+    {
+        var writer = new WireWriter();
+        WriteList(writer, reports, report =>
+        {
+            ContentCodec.WriteHash(writer, report.Hash);
+            writer.WriteOptionalText(report.Damage);
+            writer.WriteBool(report.HasAllRows);
+            writer.WriteOptionalText(report.Problem);
+            writer.WriteBytes(report.Mark?.Encode() ?? []);
+            writer.WriteSigned(report.CopyArrival);
+            writer.WriteBytes(report.Tables.Span);
+        });
+        return writer.ToArray();
+    }
+
+    /// <exception cref="InvalidDataException">The bytes are damaged.</exception>
+    public static IReadOnlyList<DatabaseReport> DecodeReports(ReadOnlySpan<byte> bytes)
+    {
+        var reader = new WireReader(bytes);
+        return ReadList<DatabaseReport>(ref reader, (ref r) => new(
+                ContentCodec.ReadHash(ref r),
+                r.ReadOptionalText(),
+                r.ReadBool(),
+                r.ReadOptionalText()
+            )
+            {
+                Mark = FileMark.Decode(r.ReadBytes()),
+                CopyArrival = r.ReadSigned(),
+                Tables = r.ReadBytes(),
+            });
+    }
+
+    public static byte[] Encode(VerificationResult result)
+    {
+        var writer = new WireWriter();
+        writer.WriteSigned(result.Index.Value);
+        writer.WriteSigned((long)result.Duration.TotalMilliseconds);
+        writer.WriteBool(result.Repairs);
+        writer.WriteByte((byte)result.Outcome);
+        WriteList(writer, result.Nodes, verdict =>
+        {
+            writer.WriteSigned(verdict.Node.Value);
+            writer.WriteByte((byte)verdict.Health);
+            writer.WriteOptionalText(verdict.Damage);
+            writer.WriteOptionalText(verdict.Problem);
+        });
+        WriteList(writer, result.Differences, difference =>
+        {
+            writer.WriteText(difference.Database);
+            writer.WriteText(difference.Table);
+            WriteList(writer, difference.Nodes, node => writer.WriteSigned(node.Value));
+            writer.WriteText(difference.Detail);
+        });
+        writer.WriteByte((byte)result.Scope);
+        writer.WriteOptionalText(result.Database);
+        writer.WriteSigned(result.FirstIndex.Value);
+        writer.WriteSigned(result.ListedAt);
+        writer.WriteSigned(result.DatabaseCount);
+        writer.WriteBool(result.ChecksIndexes);
+        writer.WriteBool(result.NeedsVerdict);
+        return writer.ToArray();
+    }
+
+    /// <param name="bytes">The encoded result.</param>
+    /// <param name="at">When it arrived. The sender's clock may be different.</param>
+    /// <exception cref="InvalidDataException">The bytes are damaged.</exception>
+    public static VerificationResult DecodeResult(ReadOnlySpan<byte> bytes, DateTimeOffset at)
+    {
+        var reader = new WireReader(bytes);
+        return new(
+            new(reader.ReadSigned()),
+            at,
+            TimeSpan.FromMilliseconds(reader.ReadSigned()),
+            reader.ReadBool(),
+            (VerificationOutcome)reader.ReadByte(),
+            ReadList<NodeVerdict>(ref reader, (ref r) =>
+                new(ReadNode(ref r), (ComparisonVerdict)r.ReadByte(), r.ReadOptionalText(), r.ReadOptionalText())
+            ),
+            ReadList<TableDifference>(ref reader, (ref r) => new(r.ReadText(), r.ReadText(), ReadList(ref r, ReadNode), r.ReadText()))
+        )
+        {
+            Scope = (VerificationScope)reader.ReadByte(),
+            Database = reader.ReadOptionalText(),
+            FirstIndex = new(reader.ReadSigned()),
+            ListedAt = reader.ReadSigned(),
+            DatabaseCount = reader.ReadInt32(),
+            ChecksIndexes = reader.ReadBool(),
+            NeedsVerdict = reader.ReadBool(),
+        };
+    }
+
+    private static NodeId ReadNode(ref WireReader reader) => new(reader.ReadInt32());
+
+    private static void WriteList<T>(WireWriter writer, IReadOnlyList<T> items, Action<T> write)
+    {
+        writer.WriteUnsigned((ulong)items.Count);
+        foreach (var item in items)
+        {
+            write(item);
+        }
+    }
+
+    private static T[] ReadList<T>(ref WireReader reader, ReadItem<T> read)
+    {
+        var items = new T[reader.ReadCount()];
+        for (var i = 0; i < items.Length; i++)
+        {
+            items[i] = read(ref reader);
+        }
+
+        return items;
+    }
+}

@@ -1,7 +1,0 @@
-using DistDb.Node.Raft;
-
-namespace DistDb.Node.Replication.Writes;
-
-/// <summary>A configuration to propose.</summary>
-/// <param name="Basis">The configuration that the proposal is based on. If it is no longer the newest, nothing is proposed.</param>
-internal sealed record ProposedMembership(Membership Membership, Membership Basis);

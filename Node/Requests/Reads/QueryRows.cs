@@ -1,0 +1,84 @@
+using DistDb.Data.Core;
+using DistDb.Node.Cluster.Monitoring;
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Reads;
+using DistDb.Node.Engine;
+
+namespace DistDb.Node.Requests.Reads;
+
+/// <summary>
+/// The remaining rows of a query, which can be read as long as this node's content is trusted. Dispose this object soon, and immediately
+/// when <see cref="Stopped"/> is cancelled.
+/// </summary>
+internal sealed class QueryRows : IDisposable
+{
+    private const string Client = "its client to read the rows";
+
+    private readonly RowCursor _rows;
+    private readonly RunningReads.Read? _activity;
+    private readonly DatabaseLease _lease;
+    private readonly Func<DatabaseLease, Func<RowBatch>, RowBatch?> _read;
+    private readonly Func<Failure> _closed;
+
+    /// <param name="lease">The database that is read.</param>
+    /// <param name="read">Reads a batch; returns null if the content was found to be bad.</param>
+    /// <param name="closed">The error for clients in that case.</param>
+    /// <param name="activity">The query's activity, which ends when these rows are disposed; null for the node's own query.</param>
+    internal QueryRows(
+        RowCursor rows,
+        DatabaseLease lease,
+        Func<DatabaseLease, Func<RowBatch>, RowBatch?> read,
+        Func<Failure> closed,
+        RunningReads.Read? activity
+    )
+    {
+        _activity = activity;
+        _activity?.WaitsFor = Client;
+        _rows = rows;
+        _lease = lease;
+        _read = read;
+        _closed = closed;
+    }
+
+    /// <inheritdoc cref="RowCursor.Stopped"/>
+    public CancellationToken Stopped => _rows.Stopped;
+
+    /// <inheritdoc cref="RowCursor.WaitForClientAsync"/>
+    public Task WaitForClientAsync(Task progress) => _rows.WaitForClientAsync(progress);
+
+    /// <summary>Reads the next batch as soon as a reader's thread is free.</summary>
+    /// <inheritdoc cref="RowCursor.Next" path="/param"/>
+    /// <exception cref="OperationCanceledException">The client has disconnected.</exception>
+    /// <exception cref="StorageFailedException">The file cannot be read.</exception>
+    public async ValueTask<RowBatch> NextAsync(WireWriter? packed = null)
+    {
+        _activity?.WaitsFor = "a reader";
+        using var slot = await _rows.EnterAsync();
+        RowBatch batch;
+        _activity?.WaitsFor = null;
+        try
+        {
+            batch = _read(_lease, () => _rows.Next(packed)) ?? new([], IsLast: true, _closed());
+        }
+        catch (OperationCanceledException) when (_activity is { IsCancelled: true })
+        {
+            batch = new([], IsLast: true, _activity.Refusal ?? ActivityItem.Cancellation("query"));
+        }
+
+        if (_activity is { } activity)
+        {
+            activity.Rows += batch.Rows.Count + batch.PackedCount;
+            (activity.ScannedRows, activity.Failure, activity.WaitsFor) = (_rows.ScannedRows, batch.Failure?.Code, Client);
+        }
+
+        return batch;
+    }
+
+    public void Dispose()
+    {
+        _rows.Dispose();
+        _lease.Dispose();
+        _activity?.Dispose();
+    }
+}
