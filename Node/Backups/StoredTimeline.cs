@@ -137,8 +137,7 @@ internal sealed record StoredTimeline(Timeline Timeline, long? FirstBackupIndex,
         {
             return (await backup.ExtractAsync(folder, only: "", withTokens: false, keys, cancellation)).Point.Timeline;
         }
-        catch (InvalidDataException e)
-            when (e.InnerException is not (IOException and not ObjectStoreException { IsDamage: true }))
+        catch (InvalidDataException e) when (e.InnerException is not (IOException and not ObjectStoreException { IsDamage: true }))
         {
             return null;
         }

@@ -150,23 +150,13 @@ internal sealed class DatabaseSet : IDisposable
     /// <summary>The entry that has created a database; 0 for <c>main</c>, and null if it does not exist. Thread safe.</summary>
     public long? CreationOf(string name) => _list.CreationOf(name);
 
-    /// <summary>
-    /// Whether a database was created or restored after an entry. A comparison at that entry then refers to different content. Thread safe.
-    /// </summary>
+    /// <inheritdoc cref="DatabaseList.IsReplacedAfter"/>
     public bool IsReplacedAfter(string name, long index) => _list.IsReplacedAfter(name, index);
 
-    /// <summary>
-    /// Like <see cref="IsReplacedAfter"/>, but also true if the database has changed since and this node cannot tell how, because it does
-    /// not know about restores from before its start or its last snapshot. Thread safe.
-    /// </summary>
-    /// <param name="name">The database.</param>
-    /// <param name="index">An entry that this node has applied.</param>
+    /// <inheritdoc cref="DatabaseList.MayBeReplacedAfter"/>
     public bool MayBeReplacedAfter(string name, long index) => _list.MayBeReplacedAfter(name, index);
 
-    /// <summary>
-    /// Whether a file may have been dropped, restored or repaired after an entry. If so, the findings of a comparison at that entry are out
-    /// of date. Thread safe.
-    /// </summary>
+    /// <inheritdoc cref="DatabaseList.IsSettledAfter"/>
     public bool IsSettledAfter(string name, long index) => _list.IsSettledAfter(name, index);
 
     /// <summary>

@@ -5,7 +5,7 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Engine;
 
 /// <summary>
-/// The databases as of the last commit: their names and settings, which the cluster's file stores (<see cref="DatabaseRegistry"/>), and
+/// The databases as of the last commit: their names and settings, which the cluster's file stores (<c>DatabaseRegistry</c>), and
 /// their positions in the log. Any thread may read the list. Only the cluster's lane adds and removes databases.
 /// </summary>
 internal sealed class DatabaseList
@@ -42,14 +42,24 @@ internal sealed class DatabaseList
     /// <inheritdoc cref="RegisteredDatabase.Created"/>
     public long? CreationOf(string name) => _created.TryGetValue(name, out var entry) ? entry : null;
 
-    /// <inheritdoc cref="DatabaseSet.IsReplacedAfter"/>
+    /// <summary>
+    /// Whether a database was created or restored after an entry. A comparison at that entry then refers to different content. Thread safe.
+    /// </summary>
     public bool IsReplacedAfter(string name, long index) => CreationOf(name) > index || _restored.GetValueOrDefault(name) > index;
 
-    /// <inheritdoc cref="DatabaseSet.MayBeReplacedAfter"/>
+    /// <summary>
+    /// Like <see cref="IsReplacedAfter"/>, but also true if the database has changed since and this node cannot tell how, because it does
+    /// not know about restores from before its start or its last snapshot. Thread safe.
+    /// </summary>
+    /// <param name="name">The database.</param>
+    /// <param name="index">An entry that this node has applied.</param>
     public bool MayBeReplacedAfter(string name, long index) =>
         IsReplacedAfter(name, index) || (PositionOf(name) > index && Interlocked.Read(ref _resetAt) > index);
 
-    /// <inheritdoc cref="DatabaseSet.IsSettledAfter"/>
+    /// <summary>
+    /// Whether a file may have been dropped, restored or repaired after an entry. If so, the findings of a comparison at that entry are out
+    /// of date. Thread safe.
+    /// </summary>
     public bool IsSettledAfter(string name, long index) =>
         !HasFile(name) || MayBeReplacedAfter(name, index) || _repaired.GetValueOrDefault(name) > index;
 

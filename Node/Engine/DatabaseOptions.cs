@@ -77,7 +77,7 @@ internal sealed record DatabaseOptions
     internal int StatementStackBytesMax { get; init; } = StatementLimits.DefaultStackBytesMax;
 
     /// <summary>
-    /// The SQLite to use. Unlike the other settings, it can change the result of a write, so <see cref="DatabaseSet"/> sets the one that
+    /// The SQLite to use. Unlike the other settings, it can change the result of a write, so <c>DatabaseSet</c> sets the one that
     /// the cluster uses.
     /// </summary>
     public SqliteLibrary Library { get; init; } = SqliteLibrary.Bundled;

@@ -22,7 +22,7 @@ internal static class InternalSchema
             results BLOB NOT NULL) WITHOUT ROWID
         """;
 
-    /// <summary>The table with the rows of unfinished imports; see <see cref="Writes.StagedRows"/>.</summary>
+    /// <summary>The table with the rows of unfinished imports; see <c>StagedRows</c>.</summary>
     public const string Pieces = Prefix + "pieces";
 
     /// <summary>

@@ -71,7 +71,7 @@ internal sealed partial class EntryApplier(
     /// nothing if the worker is interrupted, or has to wait for disk space.
     /// </summary>
     /// <exception cref="ReplayMismatchException">An entry has a different effect here than recorded; see
-    /// <see cref="DifferingEntries.OnMismatch"/>.</exception>
+    /// <c>DifferingEntries.OnMismatch</c>.</exception>
     public void Replay(Worker worker, IReadOnlyList<LaneEntry> entries)
     {
         var run = new Run(entries[0].Scope, worker.Interruption);

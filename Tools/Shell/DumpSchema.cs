@@ -1,6 +1,5 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
-using DistDb.Node.Engine.Statements;
 
 namespace DistDb.Tools.Shell;
 
@@ -27,7 +26,7 @@ internal sealed class DumpSchema
     /// Lists the schema objects. It is also part of the query for the rows, to check that both belong to the same commit.
     /// </summary>
     public const string ObjectsSql = $"""
-        SELECT m.type, m.name, m.tbl_name, m.sql, m.rootpage = 0, m.tbl_name IN ({StoredTables.Shadows})
+        SELECT m.type, m.name, m.tbl_name, m.sql, m.rootpage = 0, m.tbl_name IN ({Node.Engine.Statements.StoredTables.Shadows})
         FROM sqlite_master AS m
         WHERE m.sql IS NOT NULL AND m.name NOT LIKE 'sqlite\_%' ESCAPE '\' AND substr(m.tbl_name, 1, 8) <> '_distdb_' COLLATE NOCASE
         """;

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Reports which lines of Node/Replication the simulator's random seeds reach, and fails below 85 %.
+# Reports which lines of Cluster, Lanes, Repair and Requests the simulator's random seeds reach, and fails below 85 %.
 #
 # Usage: tests/Simulator/coverage.sh [FIRST_SEED]
 set -euo pipefail
@@ -9,11 +9,16 @@ results=$(mktemp -d)
 trap 'rm -rf "$results"' EXIT
 DISTDB_TEST_SEED=${1:-1} dotnet test tests/DistDb.Tests.csproj --filter Random_seeds_pass --results-directory "$results" \
   --collect 'Code Coverage;Format=cobertura' \
-  -- 'DataCollectionRunSettings.DataCollectors.DataCollector.Configuration.CodeCoverage.ModulePaths.Include.ModulePath=.*DistDb.Node.dll'
+  -- 'DataCollectionRunSettings.DataCollectors.DataCollector.Configuration.CodeCoverage.ModulePaths.Include.ModulePath=.*DistDb.Node.*dll'
 
 # A line is in the report once for each method that has code in it.
 awk -F '"' '
-  /<class / { file = ""; for (i = 1; i < NF; i++) if ($i ~ /filename=$/ && sub(/.*\/Node\/Replication\//, "", $(i + 1))) file = $(i + 1) }
+  /<class / {
+    file = ""
+    for (i = 1; i < NF; i++) {
+      if ($i ~ /filename=$/ && sub(/.*\/Node\//, "", $(i + 1)) && $(i + 1) ~ /^(Cluster|Lanes|Repair|Requests)\//) file = $(i + 1)
+    }
+  }
   /<line / && file != "" { hits[file, $2] += $4 }
   END {
     for (key in hits) {

@@ -48,9 +48,9 @@ internal static class Mutations
 }
 CODE
   dotnet build tests/Full --nologo -v quiet -clp:NoSummary
-  dotnet build "$work/source/Node" -p:BuildConsole=false -p:StrictBuild=false --nologo -v quiet -clp:NoSummary
+  dotnet build "$work/source/Node/Host" -p:BuildConsole=false -p:StrictBuild=false --nologo -v quiet -clp:NoSummary
   cp -r tests/Full/bin/Debug/net11.0 "$work/bin"
-  cp "$work"/source/bin/node/Debug/net11.0/DistDb.{Node,Data}.dll "$work/bin"
+  cp "$work"/source/bin/node/DistDb.Node/Debug/net11.0/DistDb.*.dll "$work/bin"
 }
 
 # Prints the first line of the first failure, or nothing if all seeds pass. Fails if the simulator itself does not finish properly.

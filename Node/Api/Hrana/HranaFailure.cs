@@ -82,10 +82,7 @@ internal sealed record HranaFailure(string Code, string Message, string? Extende
                 > 1 => new("SQL_MANY_STATEMENTS", "SQL string contains more than one statement"),
                 _ => new("ARGS_INVALID", failure.Detail),
             },
-            FailureCode.Forbidden when failure.SqliteCode == SqliteErrors.ReadOnly => new(
-                "SQLITE_READONLY",
-                failure.Detail
-            ),
+            FailureCode.Forbidden when failure.SqliteCode == SqliteErrors.ReadOnly => new("SQLITE_READONLY", failure.Detail),
             FailureCode.Forbidden when failure.SqliteCode is not null => new("SQLITE_AUTH", failure.Detail),
             FailureCode.Timeout when failure.SqliteCode == SqliteErrors.Busy => new("SQLITE_BUSY", failure.Detail),
             _ => Of(failure),

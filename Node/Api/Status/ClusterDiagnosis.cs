@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.Globalization;
 using DistDb.Node.Api.Admin;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Engine;
 using DistDb.Node.Machine.Disk;
 using DistDb.Node.Raft;
 using DistDb.Node.Repair.Integrity;
@@ -69,7 +68,7 @@ internal static class ClusterDiagnosis
     private static readonly TimeSpan _clockSkewMax = TimeSpan.FromSeconds(5);
 
     /// <summary>The log's time recovers from a smaller error by itself, within about as long.</summary>
-    private const double LogAheadSecondsMax = LogTime.LeadMaxMs / 1000;
+    private const double LogAheadSecondsMax = Engine.LogTime.LeadMaxMs / 1000;
 
     /// <summary>Enough time to replace a certificate or a token.</summary>
     private static readonly TimeSpan _validityMin = TimeSpan.FromDays(7);

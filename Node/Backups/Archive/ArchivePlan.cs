@@ -39,7 +39,7 @@ internal sealed class ArchivePlan
     /// <summary>The newest timeline of the log.</summary>
     public Timeline Timeline { get; }
 
-    /// <summary>The <see cref="LastWrite"/> at <see cref="Index"/>; null if unknown.</summary>
+    /// <summary>The <see cref="Archive.LastWrite"/> at <see cref="Index"/>; null if unknown.</summary>
     public long? LastWrite { get; private set; }
 
     /// <summary>The last entry to replay.</summary>
@@ -141,7 +141,7 @@ internal sealed class ArchivePlan
                 );
             }
 
-            LastWrite = LastWrite.Of(archived.Entry) ?? LastWrite;
+            LastWrite = Archive.LastWrite.Of(archived.Entry) ?? LastWrite;
             var isReset = batch is { Writes: [{ Command.Operation: ResetTimeOperation }] };
             (Index, TimeMs) = (archived.Entry.Index.Value, Math.Max(batch?.TimeMs ?? 0, isReset ? 0 : TimeMs));
             foreach (var write in batch?.Writes ?? [])

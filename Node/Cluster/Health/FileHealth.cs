@@ -5,7 +5,7 @@ namespace DistDb.Node.Cluster.Health;
 
 /// <summary>
 /// Records what a node knows about the content of one database file, and decides what the node may do with that file. It is an immutable
-/// state machine without a clock, thread or disk, in which each event returns the next state. Only <see cref="RepairCoordinator"/> applies
+/// state machine without a clock, thread or disk, in which each event returns the next state. Only <c>RepairCoordinator</c> applies
 /// events. docs/architecture.md has the table of transitions.
 /// </summary>
 internal sealed record FileHealth

@@ -74,7 +74,7 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
             files.FirstOrDefault(file => !test(file.Value)).Key;
     }
 
-    /// <summary>Applies an event to a file's health. Only <see cref="RepairCoordinator"/> calls this.</summary>
+    /// <summary>Applies an event to a file's health. Only <c>RepairCoordinator</c> calls this.</summary>
     public void Update(string name, Func<FileHealth, FileHealth> apply)
     {
         TaskCompletionSource changed;

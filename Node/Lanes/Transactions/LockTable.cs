@@ -38,7 +38,7 @@ internal sealed class TableLock(NodeId origin, LockRequest request, Deadline dea
     public bool IsResumed { get; set; }
 
     /// <summary>The holder's id in the list of activities.</summary>
-    public string ActivityId { get; } = ActivityId.OfTransaction(origin.Value, request.Holder);
+    public string ActivityId { get; } = Cluster.Monitoring.ActivityId.OfTransaction(origin.Value, request.Holder);
 
     /// <summary>Whether its turn has come, and it only waits for the leadership to be confirmed.</summary>
     public bool IsDue { get; set; }

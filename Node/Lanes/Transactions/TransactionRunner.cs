@@ -13,7 +13,7 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Lanes.Transactions;
 
 /// <summary>
-/// The part of a <see cref="Transaction"/> that the lanes use. While the transaction has a request in a lane, only that lane may use its
+/// The part of a <c>Transaction</c> that the lanes use. While the transaction has a request in a lane, only that lane may use its
 /// journal.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The token source has neither a timer nor a wait handle.")]

@@ -11,7 +11,7 @@ internal readonly record struct ReadConsistency(bool IsStrong = false, LogIndex 
     /// <summary>The level <c>leased</c>.</summary>
     public static ReadConsistency Leased { get; } = new(IsStrong: true) { MayUseLease = true };
 
-    /// <summary>Whether a strong read may rely on this node's lease, and so on clocks, instead of asking a majority (ADR 52).</summary>
+    /// <inheritdoc cref="Lanes.Transactions.TransactionOptions.MayUseLease"/>
     public bool MayUseLease { get; init; }
 
     /// <summary>Whether a query also sees the waiting writes of this node's outbox.</summary>

@@ -16,7 +16,7 @@ using DistDb.Node.Raft;
 using DistDb.Node.Requests.Reads;
 using DistDb.Node.Requests.Writes;
 using DistDb.Node.Transport;
-using static DistDb.Node.Replication.Transactions.TransactionStage;
+using static DistDb.Node.Requests.Transactions.TransactionStage;
 
 namespace DistDb.Node.Requests.Transactions;
 

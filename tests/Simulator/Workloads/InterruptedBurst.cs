@@ -1,5 +1,4 @@
 using DistDb.Node.Cluster;
-using DistDb.Node.Raft;
 using DistDb.Node.Transport;
 using static DistDb.Tests.Simulator.Workloads.BurstWorkload;
 using TimeoutNow = DistDb.Node.Raft.TimeoutNow;

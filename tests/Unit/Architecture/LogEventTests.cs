@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Reflection;
 using System.Text.RegularExpressions;
-using DistDb.Node.Host;
 using DistDb.Tests.Support;
 using Microsoft.Extensions.Logging;
 
@@ -12,8 +11,8 @@ public sealed partial class LogEventTests
 {
     private static readonly List<LoggerMessageAttribute> _events =
     [
-        .. typeof(NodeSettings)
-            .Assembly.GetTypes()
+        .. NodeAssemblies
+            .All.SelectMany(assembly => assembly.GetTypes())
             .SelectMany(t =>
                 t.GetMethods(
                     BindingFlags.Instance | BindingFlags.Static | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly
