@@ -73,7 +73,7 @@ internal sealed partial class PeerLink
     /// <summary>Sends a message without waiting. Drops it if there is no connection or too many messages are waiting.</summary>
     public void Send(PeerMessage message)
     {
-        if (IsEnded || _connection is not { } connection || message.Protocol > connection.Peer.Protocol)
+        if (IsEnded || _connection is not { } connection)
         {
             return;
         }

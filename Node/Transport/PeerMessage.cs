@@ -11,9 +11,6 @@ internal abstract record PeerMessage
     /// <summary>Messages of variable size are bulky above this many bytes, which take an election timeout at 100 kB/s.</summary>
     protected const int BulkyBytes = 32 << 10;
 
-    /// <summary>The <see cref="ProtocolVersion"/> that added it. Older nodes do not get it.</summary>
-    public virtual int Protocol => ProtocolVersion.Oldest;
-
     /// <summary>
     /// Whether it uses the bulk connection, so that it does not delay heartbeats. Bulky and other messages may overtake each other.
     /// </summary>

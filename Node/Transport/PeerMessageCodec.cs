@@ -55,7 +55,7 @@ namespace DistDb.Node.Transport;
 ///    step                   flags:byte (1 digest, 2 logged, 4 failed, 8 continues rowid) statement [digest:16 bytes] [failed statement]
 ///    optional id            bool [16 bytes]
 /// </code>
-/// A released kind never changes. A new kind needs a new <see cref="ProtocolVersion"/> in <see cref="PeerMessage.Protocol"/>.
+/// A released kind never changes. A new kind needs a gate in <see cref="ProtocolVersion"/>.
 /// </summary>
 internal static class PeerMessageCodec
 {

@@ -49,7 +49,7 @@ internal sealed record VerificationStatus(
                     .Differences.GroupBy(d => d.Database)
                     .Select(database => new DatabaseDifferenceStatus(
                         database.Key,
-                        [.. database.Select(d => new TableDifferenceStatus(d.Table, [.. d.Nodes.Select(n => n.Value)], Keys: [], d.Detail))]
+                        [.. database.Select(d => new TableDifferenceStatus(d.Table, [.. d.Nodes.Select(n => n.Value)], d.Detail))]
                     )),
             ]
         );
@@ -79,5 +79,4 @@ internal sealed record DatabaseDifferenceStatus(string Name, IReadOnlyList<Table
 /// <summary>A table that differs between nodes.</summary>
 /// <param name="Table">Its name; <c>sqlite_schema</c> for the schema.</param>
 /// <param name="Nodes">Nodes that differ from the majority, or from the first node if there is no majority.</param>
-/// <param name="Keys">Always empty. The tools of DistDb 0.6 require it.</param>
-internal sealed record TableDifferenceStatus(string Table, IReadOnlyList<int> Nodes, IReadOnlyList<string> Keys, string Detail);
+internal sealed record TableDifferenceStatus(string Table, IReadOnlyList<int> Nodes, string Detail);

@@ -113,15 +113,15 @@ public sealed class PeerMessageCodecTests
             .WithMessage($"Unknown peer message kind {kind}.");
 
     [Fact]
-    public void New_messages_declare_their_protocol_version()
+    public void The_oldest_peer_knows_all_messages()
     {
         var random = new RandomCommands(8);
         var messages = Enumerable.Range(0, 20 * Kinds).Select(i => Message(random, i % Kinds));
 
-        var kinds = messages.Where(m => m.Protocol == ProtocolVersion.Oldest).Select(m => (int)Encode([m])[0]);
+        var kinds = messages.Select(m => (int)Encode([m])[0]);
 
         int[] known = [.. Enumerable.Range(1, 11), 15, 16, .. Enumerable.Range(20, 8), 30, 31, 35, 36, 37, 40, 41, 50, 51, 52];
-        kinds.Should().BeSubsetOf(known, "the oldest peer knows only these");
+        kinds.Should().BeSubsetOf(known, "a new kind needs a gate (ADR 31)");
     }
 
     private const int Kinds = 26;

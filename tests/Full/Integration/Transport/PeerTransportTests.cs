@@ -37,17 +37,6 @@ public sealed class PeerTransportTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Messages_of_a_later_protocol_version_are_not_sent()
-    {
-        var (zero, one) = await PairAsync();
-        var incoming = one.Transport.IdentityOf(zero.Id);
-        zero.Transport.Send(one.Id, new FutureMessage());
-        zero.Send(one, "behind it");
-        await Wait.UntilAsync("the next message has arrived", () => one.HasHeard(zero, "behind it"));
-        one.Transport.IdentityOf(zero.Id).Should().BeSameAs(incoming, "the connection is still the same");
-    }
-
-    [Fact]
     public async Task Partially_received_messages_are_counted()
     {
         var (zero, one) = await PairAsync();
@@ -625,10 +614,5 @@ public sealed class PeerTransportTests : IAsyncDisposable
         zero.SetPeers([one]);
         await zero.TalkWithAsync(one);
         return (zero, one);
-    }
-
-    private sealed record FutureMessage : PeerMessage
-    {
-        public override int Protocol => ProtocolVersion.Current + 1;
     }
 }
