@@ -78,7 +78,7 @@ public sealed class CodecTests
 
     [Fact]
     [Trait("Suite", "extended")]
-    public void Damaged_log_commands_are_rejected()
+    public void Damaged_log_commands_cause_no_other_exception_than_invalid_data()
     {
         var random = new RandomCommands(3);
         for (var i = 0; i < 20_000; i++)
@@ -89,7 +89,7 @@ public sealed class CodecTests
     }
 
     [Fact]
-    public void Damaged_results_are_rejected()
+    public void Damaged_results_cause_no_other_exception_than_invalid_data()
     {
         var random = new RandomCommands(4);
         for (var i = 0; i < 20_000; i++)

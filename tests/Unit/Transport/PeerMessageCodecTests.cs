@@ -80,7 +80,7 @@ public sealed class PeerMessageCodecTests
 
     [Fact]
     [Trait("Suite", "extended")]
-    public void Damaged_frames_are_rejected_as_invalid_data()
+    public void Damaged_frames_cause_no_other_exception_than_invalid_data()
     {
         var random = new RandomCommands(6);
         for (var i = 0; i < 40_000; i++)
@@ -91,7 +91,7 @@ public sealed class PeerMessageCodecTests
     }
 
     [Fact]
-    public void Random_bytes_are_rejected_as_invalid_data()
+    public void Random_bytes_cause_no_other_exception_than_invalid_data()
     {
         var random = new RandomCommands(7);
         for (var i = 0; i < 40_000; i++)
