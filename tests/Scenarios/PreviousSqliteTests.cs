@@ -2,7 +2,7 @@ using DistDb.Node.Cluster;
 using DistDb.Node.Engine;
 using DistDb.Node.Requests.Reads;
 using DistDb.Tests.Support;
-using DistDb.Tests.Unit.Database;
+using DistDb.Tests.Unit.Engine;
 using static DistDb.Tests.Scenarios.ScenarioCluster;
 
 namespace DistDb.Tests.Scenarios;

@@ -31,6 +31,7 @@ public sealed class LongestFirst : ITestCollectionOrderer
         ".RaftSimulator.",
         ".Scenarios.",
         ".Unit.Database.",
+        ".Unit.Engine.",
     ];
 
     public IReadOnlyCollection<T> OrderTestCollections<T>(IReadOnlyCollection<T> testCollections)

@@ -8,7 +8,7 @@ public sealed partial class DocumentedCodeCoverageTests
 {
     private static readonly string[] _tests =
     [
-        "tests/Full/System/Cluster/ProductionTests.cs",
+        "tests/Full/System/Documentation/ProductionTests.cs",
         "tests/Full/System/Data/DocumentedCodeTests.cs",
         "tests/Full/System/Data/LibraryTests.cs",
         "tests/Full/System/Data/QuartzTests.cs",

@@ -137,7 +137,7 @@ public sealed partial class SourceRuleTests
     [GeneratedRegex(@"//[^\n]*|/\*.*?\*/", RegexOptions.Singleline)]
     private static partial Regex Comments();
 
-    /// <param name="Name">The path within the repository.</param>
+    /// <summary>A file with its absolute path, and its name within the repository.</summary>
     private sealed record SourceFile(string Path, string Name)
     {
         public bool IsIn(params string[] places) => places.Any(place => Name.StartsWith(place, StringComparison.Ordinal));

@@ -1,5 +1,6 @@
 using DistDb.Data;
 using DistDb.Data.Calls;
+using ProviderCluster = DistDb.Data.Cluster;
 
 namespace DistDb.Tests.Unit.Data;
 
@@ -11,7 +12,7 @@ public sealed class FailedRollbackTests : ICallTransport, IDisposable
 
     public FailedRollbackTests()
     {
-        var cluster = new Cluster([new("http://a")], new(HttpClients.Of(ca: null), token: null, given: []))
+        var cluster = new ProviderCluster([new("http://a")], new(HttpClients.Of(ca: null), token: null, given: []))
         {
             Transport = this,
             ServerVersion = "",

@@ -1,5 +1,6 @@
 using DistDb.Data;
 using DistDb.Data.Calls;
+using ProviderCluster = DistDb.Data.Cluster;
 
 namespace DistDb.Tests.Unit.Data;
 
@@ -18,7 +19,7 @@ public sealed class KeyTombstoneTests : ICallTransport, IDisposable
 
     public KeyTombstoneTests()
     {
-        var cluster = new Cluster([new("http://a"), new("http://b")], new(HttpClients.Of(ca: null), token: null, given: []))
+        var cluster = new ProviderCluster([new("http://a"), new("http://b")], new(HttpClients.Of(ca: null), token: null, given: []))
         {
             Transport = this,
             ServerVersion = "",

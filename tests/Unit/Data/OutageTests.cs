@@ -2,6 +2,7 @@ using DistDb.Data;
 using DistDb.Data.Calls;
 using DistDb.Data.Core;
 using Microsoft.Extensions.Time.Testing;
+using ProviderCluster = DistDb.Data.Cluster;
 
 namespace DistDb.Tests.Unit.Data;
 
@@ -13,7 +14,7 @@ public sealed class OutageTests : ICallTransport
 
     private readonly FakeTimeProvider _time = new();
     private readonly TaskCompletionSource<Answer> _majority = new();
-    private readonly Cluster _cluster;
+    private readonly ProviderCluster _cluster;
     private bool _timesOut;
 
     public OutageTests() => _cluster = Connect();
@@ -52,7 +53,7 @@ public sealed class OutageTests : ICallTransport
         await AllWaitAsync(
             SendAsync(_read with { Options = CallOptions.None }),
             SendAsync(_write with { Options = CallOptions.Offline }),
-            SendAsync(Cluster.KeyTombstone("main", "2")),
+            SendAsync(ProviderCluster.KeyTombstone("main", "2")),
             Connect().SendAsync(_write, TimeSpan.FromSeconds(30), default)
         );
     }
@@ -101,7 +102,7 @@ public sealed class OutageTests : ICallTransport
         return Task.FromException<Answer>(NodeFailure.Of(server, new(ErrorCodes.NoQuorum, 503, "There is no majority.")));
     }
 
-    private Cluster Connect() =>
+    private ProviderCluster Connect() =>
         new([new("http://a")], new(HttpClients.Of(ca: null), token: null, given: [])) { Transport = this, Time = _time };
 
     private Task<Answer> SendAsync(Call call, int seconds = 30) => _cluster.SendAsync(call, TimeSpan.FromSeconds(seconds), default);

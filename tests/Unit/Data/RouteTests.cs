@@ -1,5 +1,6 @@
 using DistDb.Data;
 using DistDb.Data.Calls;
+using ProviderCluster = DistDb.Data.Cluster;
 
 namespace DistDb.Tests.Unit.Data;
 
@@ -16,7 +17,7 @@ public sealed class RouteTests : ICallTransport, IDisposable
 
     public RouteTests()
     {
-        var home = new Cluster(
+        var home = new ProviderCluster(
             [new("http://home")],
             new(HttpClients.Of(ca: null), token: null, given: []),
             [new("http://b1"), new("http://b2")]

@@ -1,4 +1,5 @@
 using DistDb.Data;
+using ProviderCluster = DistDb.Data.Cluster;
 
 namespace DistDb.Tests.Unit.Data;
 
@@ -14,7 +15,10 @@ public sealed class UnknownOutcomeTests
     {
         var refusal = new NodeFailure(new("http://localhost:8080"), code, "The write was not executed.") { Status = status };
 
-        var (unknown, notDone) = (Cluster.Explain(_write, refusal, mayBeDone: true), Cluster.Explain(_write, refusal, mayBeDone: false));
+        var (unknown, notDone) = (
+            ProviderCluster.Explain(_write, refusal, mayBeDone: true),
+            ProviderCluster.Explain(_write, refusal, mayBeDone: false)
+        );
 
         (unknown.Outcome, unknown.Code).Should().Be((DistDbOutcome.Unknown, code));
         unknown.Message.Should().Contain("outcome of the write is unknown").And.Contain(code).And.NotContain("not executed");

@@ -3,6 +3,7 @@ using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Engine.Statements;
 using DistDb.Tests.Support.Sql;
+using DistDb.Tests.Unit.Engine;
 
 namespace DistDb.Tests.Unit.Database;
 
