@@ -4,7 +4,7 @@ import { Cluster } from '../cluster.ts'
 import { expect, open, test, type Page } from '../fixtures.ts'
 
 const root = join(import.meta.dirname, '../../../..')
-const database = 'music'
+const database = 'shop'
 
 async function save(page: Page, name: string, height = 800): Promise<void> {
   await page.setViewportSize({ width: 1280, height })
@@ -14,7 +14,7 @@ async function save(page: Page, name: string, height = 800): Promise<void> {
 }
 
 test.beforeAll(async ({ cluster }) => {
-  cluster.runTool('import', database, join(root, 'tests/Fixtures/Chinook_Sqlite.sql'))
+  cluster.runTool('import', database, join(root, 'tests/Fixtures/shop.sql'))
 })
 
 test('cluster', async ({ page, cluster }) => {
@@ -23,8 +23,8 @@ test('cluster', async ({ page, cluster }) => {
     const send = (command: string, query: string) => cluster.send({ command, database, query, params: [1 + (i % 50)] }, i % 3)
     await Promise.all([
       send('exec', 'UPDATE Invoice SET Total = Total WHERE InvoiceId = ?'),
-      send('query', 'SELECT FirstName, LastName FROM Customer WHERE CustomerId = ?'),
-      send('query', 'SELECT Name FROM Track WHERE AlbumId = ?'),
+      send('query', 'SELECT Company, City FROM Customer WHERE CustomerId = ?'),
+      send('query', 'SELECT Name FROM Product WHERE BrandId = ?'),
       page.waitForTimeout(30 + 20 * Math.sin(Date.now() / 3000)),
     ])
   }
@@ -34,19 +34,19 @@ test('cluster', async ({ page, cluster }) => {
 
 test('statements', async ({ page, cluster }) => {
   for (let i = 0; i < 200; i++) {
-    await cluster.send({ command: 'query', database, query: 'SELECT Name FROM Track WHERE Composer = ?', params: ['Miles Davis'] })
+    await cluster.send({ command: 'query', database, query: 'SELECT Name FROM Product WHERE Origin = ?', params: ['Assam'] })
   }
 
   await open(page, cluster.url(0), 'statements')
-  await page.getByRole('row', { name: /Composer/ }).getByRole('button', { name: 'Explain scan' }).click()
+  await page.getByRole('row', { name: /Origin/ }).getByRole('button', { name: 'Explain scan' }).click()
   await expect(page.getByRole('link', { name: 'Open in the SQL editor' })).toBeVisible()
   await save(page, 'statements', 600)
 })
 
 test('sql', async ({ page, cluster }) => {
-  const query = `SELECT Genre.Name, round(sum(InvoiceLine.UnitPrice)) AS Sales
-FROM InvoiceLine JOIN Track USING (TrackId) JOIN Genre USING (GenreId)
-GROUP BY Genre.Name ORDER BY Sales DESC LIMIT 8`
+  const query = `SELECT Category.Name, round(sum(InvoiceLine.UnitPrice)) AS Sales
+FROM InvoiceLine JOIN Product USING (ProductId) JOIN Category USING (CategoryId)
+GROUP BY Category.Name ORDER BY Sales DESC LIMIT 8`
   await open(page, cluster.url(0), `sql?${new URLSearchParams({ database, query })}`)
   await page.getByRole('button', { name: 'Run', exact: true }).click()
   await page.getByRole('radiogroup', { name: 'View' }).getByText('Chart').click()
@@ -56,16 +56,16 @@ GROUP BY Genre.Name ORDER BY Sales DESC LIMIT 8`
 })
 
 test('data', async ({ page, cluster }) => {
-  await open(page, cluster.url(0), `data/${database}/Album`)
+  await open(page, cluster.url(0), `data/${database}/Brand`)
   await page.locator('[data-row="3"][data-column="2"]').dblclick()
-  await page.keyboard.type('led')
-  await expect(page.getByRole('option', { name: /Led Zeppelin/ })).toBeVisible()
+  await page.keyboard.type('lan')
+  await expect(page.getByRole('option', { name: /Lantern Estates/ })).toBeVisible()
   await save(page, 'data')
 })
 
 test('diagram', async ({ page, cluster }) => {
   await open(page, cluster.url(0), `data/${database}?show=diagram`)
-  await expect(page.getByRole('region', { name: 'Diagram' }).getByRole('link')).toHaveCount(11)
+  await expect(page.getByRole('region', { name: 'Diagram' }).getByRole('link')).toHaveCount(9)
   await save(page, 'diagram')
 })
 
@@ -87,9 +87,9 @@ test('activity', async ({ page, cluster }) => {
   const post = async (path: string, body: unknown) =>
     (await (await fetch(cluster.url(1) + path, { method: 'POST', body: JSON.stringify(body) })).json()) as { id: string }
   await open(page, cluster.url(0), 'activity')
-  const statements = [{ query: 'UPDATE Track SET UnitPrice = UnitPrice * 1.1 WHERE GenreId = 1' }]
+  const statements = [{ query: 'UPDATE Product SET UnitPrice = UnitPrice * 1.1 WHERE CategoryId = 4' }]
   const { id } = await post('/transactions', { mode: 'immediate', database, keep_alive: true, statements })
-  const waiting = cluster.send({ command: 'exec', database, query: "INSERT INTO Genre (Name) VALUES ('Tango')" }, 2)
+  const waiting = cluster.send({ command: 'exec', database, query: "INSERT INTO Category (Name) VALUES ('Cocoa')" }, 2)
   await expect(page.getByRole('row', { name: /blocks 1/ })).toBeVisible()
   await save(page, 'activity', 600)
   await post(`/transactions/${id}`, { rollback: true })

@@ -145,6 +145,6 @@ internal static class RoundTripSchemas
                 INSERT INTO moz_keywords VALUES (3, 'ex', 1, NULL);
                 INSERT INTO moz_previews_tombstones VALUES ('d41d8cd98f00b204e9800998ecf8427e');
                 """,
-            ["Chinook"] = File.ReadAllText(Repository.Fixture("Chinook_Sqlite.sql")),
+            ["a shop"] = File.ReadAllText(Repository.Fixture("shop.sql")),
         };
 }

@@ -23,7 +23,7 @@ public sealed class RoundTripTests(SharedNode shared) : IClassFixture<SharedNode
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-round-trip-");
 
     public static TheoryData<string> Schemas =>
-        [.. RoundTripSchemas.All.Keys.Where(name => TestSize.Of(small: name is not ("Chinook" or "the widest table"), large: true))];
+        [.. RoundTripSchemas.All.Keys.Where(name => TestSize.Of(small: name is not ("a shop" or "the widest table"), large: true))];
 
     public static TheoryData<string> Features =>
         [

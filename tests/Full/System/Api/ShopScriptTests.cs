@@ -2,14 +2,14 @@ using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Api;
 
-/// <summary>A third-party database: Chinook, a music shop with 11 tables and 15,607 rows (see Fixtures/Chinook_LICENSE.md).</summary>
+/// <summary>A whole database from a script, whose statements go to different nodes.</summary>
 [Trait("Suite", "large")]
-public sealed class ChinookTests
+public sealed class ShopScriptTests
 {
-    private static readonly string _script = File.ReadAllText(Repository.Fixture("Chinook_Sqlite.sql"));
+    private static readonly string _script = File.ReadAllText(Repository.Fixture("shop.sql"));
 
     [Fact]
-    public async Task Chinook_script_gives_the_same_result_as_sqlite3()
+    public async Task A_script_gives_the_same_result_as_sqlite3()
     {
         await using var cluster = await ProcessCluster.StartAsync();
         var nextNode = 0;
@@ -24,17 +24,17 @@ public sealed class ChinookTests
         await ShouldEqualWhatSqliteMakesAsync(cluster);
     }
 
-    private static bool IsSchema(string statement) => !statement.StartsWith("INSERT ", StringComparison.Ordinal);
+    private static bool IsSchema(string statement) => statement.StartsWith("CREATE ", StringComparison.Ordinal);
 
     private static async Task ShouldEqualWhatSqliteMakesAsync(ProcessCluster cluster)
     {
-        var folder = Directory.CreateTempSubdirectory("distdb-chinook-");
+        var folder = Directory.CreateTempSubdirectory("distdb-shop-");
         try
         {
             var expectedPath = Path.Combine(folder.FullName, "expected.db");
             await SqliteProgram.RunAsync(expectedPath, "BEGIN;\n" + _script + "\nCOMMIT;");
             var expected = await SqliteProgram.DumpSortedAsync(expectedPath);
-            expected.Count.Should().BeGreaterThan(15_607);
+            expected.Count.Should().BeGreaterThan(12_000);
             foreach (var node in cluster.Nodes)
             {
                 var actual = await SqliteProgram.DumpSortedAsync(node.DatabasePath);
