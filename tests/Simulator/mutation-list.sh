@@ -31,7 +31,7 @@ mutate failed-key-unused 5 Api/Hrana/UnusedKeys.cs 'key is not null && _keys' '!
 mutate page-not-checked 1 Engine/Native/CountedVfs.cs 'return isUnwritten ||' '@ BUG ||'
 
 # Broken rules of leases.
-lease=Replication/Consensus/ReadLease.cs
+lease=Cluster/Consensus/ReadLease.cs
 mutate lease-counts-from-answer 1 $lease 'new(askedAt +' 'new((BUG ? runtime.Uptime : askedAt) +'
 mutate lease-of-earlier-round 10 Cluster/Consensus/ReadIndexBatcher.cs ' && confirmed.Context == _round' \
   ' && (BUG || confirmed.Context == _round)'
@@ -55,25 +55,26 @@ mutate jump-expires-ids - Lanes/EntryClock.cs 'Math.Abs(nextMs - tickMs - _stead
 mutate lag-of-ids-not-stored - Database/Writes/IdempotencyStore.cs 'if (clock.HasNewLag' '@ && !BUG'
 
 # Broken rules of the journal and the commit.
-transactions=Replication/Transactions
-batches=Replication/Writes/BatchExecutor.cs
+transactions=Requests/Transactions
+locks=Lanes/Transactions
+batches=Lanes/BatchExecutor.cs
 mutate results-not-compared 0 Database/Writes/TransactionSteps.cs 'step.Digest is { } seen' '!BUG && @'
 mutate commit-ignores-its-batch 1 $batches '= batch.Succeeded.Count == 0 && ' '= (BUG || batch.Succeeded.Count == 0) && '
 mutate commit-ignores-position 0 $batches 'databases.PositionOf(name) <= commit.Position' '(BUG || @)'
 mutate effect-not-checked 2 $batches 'Expected = journal.Effect' 'Expected = BUG ? null : journal.Effect'
-mutate transaction-outlives-restore 5 $transactions/TransactionRunner.cs 'return !hasSeenContent' \
+mutate transaction-outlives-restore 5 $locks/TransactionRunner.cs 'return !hasSeenContent' \
   'return BUG && !isOvertaken || !hasSeenContent'
 mutate transaction-time-goes-back 0 Database/Writes/TransactionSteps.cs '!transaction.IsPinned && ' '!BUG && @'
 
 # Broken rules of the write lock.
 mutate lock-holder-behind 0 $transactions/Transaction.cs 'var (granted, timeMs) = wanted.Grant!;' \
   '@ granted = BUG ? new(databases.PositionOf(options.Database)) : granted;'
-mutate lock-holder-ahead 0 $transactions/TransactionRunner.cs 'isOvertaken: journal.IsPinned && ' '@!BUG && '
+mutate lock-holder-ahead 0 $locks/TransactionRunner.cs 'isOvertaken: journal.IsPinned && ' '@!BUG && '
 mutate overtaken-holder-commits 5 $batches 'isOvertaken: journal.IsPinned' '@ && !BUG'
-mutate deposed-leader-grants-lock 0 $transactions/LockTable.cs 'raft.LeasedIndexAsync(stopped)' \
+mutate deposed-leader-grants-lock 0 $locks/LockTable.cs 'raft.LeasedIndexAsync(stopped)' \
   'BUG ? Task.FromResult(LogIndex.Zero) : @'
 mutate lock-not-exclusive 0 Lanes/WriteQueue.cs 'lane.LockHolder = granted;' 'if (!BUG) @'
-mutate silent-holder-keeps-lock 2 $transactions/LockTable.cs 'if (held.AskedAt is { } askedAt' 'if (!BUG && held.AskedAt is { } askedAt'
+mutate silent-holder-keeps-lock 2 $locks/LockTable.cs 'if (held.AskedAt is { } askedAt' 'if (!BUG && held.AskedAt is { } askedAt'
 mutate hanging-node-keeps-lock 4 Host/Replica.cs '() => Disks.IsHanging' '@ && !BUG'
 mutate unknown-lock-not-released 26 $transactions/NodeLocks.cs 'return reply.Grant is null' '@ || BUG'
 mutate awaited-holder-has-no-limit 5 $transactions/Transaction.cs '_held.Lock is { IsAwaited: true }' '!BUG && @'
@@ -81,14 +82,14 @@ mutate stop-does-not-drain 0 $transactions/TransactionRegistry.cs 'open => !open
 
 # Broken rules for a new leader.
 mutate lock-not-resumed 0 $transactions/NodeLocks.cs 'one.GrantedIn != _leader?.Term' '@ && !(BUG && one.Grant is not null)'
-mutate resumed-holder-waits 2 $transactions/LockTable.cs 'request.Action == LockAction.Resume ||' '!BUG && @'
-mutate resumption-not-awaited 0 $transactions/ResumptionWait.cs 'return _awaited.Count > 0' '@ && !BUG'
-mutate old-leader-not-awaited 0 $transactions/ResumptionWait.cs ' && !leadership.LeadsByTransfer' ' && (BUG || !leadership.LeadsByTransfer)'
+mutate resumed-holder-waits 2 $locks/LockTable.cs 'request.Action == LockAction.Resume ||' '!BUG && @'
+mutate resumption-not-awaited 0 $locks/ResumptionWait.cs 'return _awaited.Count > 0' '@ && !BUG'
+mutate old-leader-not-awaited 0 $locks/ResumptionWait.cs ' && !leadership.LeadsByTransfer' ' && (BUG || !leadership.LeadsByTransfer)'
 
 # Broken rules for a client that resumes its transaction on another node.
-mutate claim-waits-in-line 0 $transactions/LockTable.cs 'claim is not null' '@ && !BUG'
-mutate claim-at-any-position 0 $transactions/LockTable.cs 'databases.PositionOf(wanted.Database) <= position' 'BUG || @'
-mutate database-not-reserved 27 $transactions/LockTable.cs 'isReserved: true' 'isReserved: !BUG'
+mutate claim-waits-in-line 0 $locks/LockTable.cs 'claim is not null' '@ && !BUG'
+mutate claim-at-any-position 0 $locks/LockTable.cs 'databases.PositionOf(wanted.Database) <= position' 'BUG || @'
+mutate database-not-reserved 27 $locks/LockTable.cs 'isReserved: true' 'isReserved: !BUG'
 mutate resumed-with-new-seed 0 $transactions/Transaction.cs 'options.Resumes?.Context ??' '(BUG ? null : options.Resumes?.Context) ??'
 
 # Broken rules where two features meet.
@@ -99,7 +100,7 @@ mutate offline-ignores-schema 11 Engine/Statements/UsedSchema.cs 'current.Hash !
 mutate offline-ignores-results 0 Commands/GeneratedKeys.cs 'FindDifference(results[i]) is { } difference' '@ && !BUG'
 
 # Broken rules for deferred entries and closed databases.
-scheduler=Replication/Writes/WriteScheduler.cs
+scheduler=Lanes/WriteScheduler.cs
 mutate read-misses-deferred 0 $scheduler 'return deferral is { IsLate' 'return !BUG && deferral is { IsLate'
 mutate subscriber-is-deferred 0 $scheduler '!_host.HasSubscribers(lane)' '(BUG || @)'
 mutate own-write-is-deferred 0 $scheduler '!_pending.HasWritesTo(lane)' '(BUG || @)' '&& _pending.HasWritesTo(name)' '@ && !BUG'
@@ -109,7 +110,7 @@ mutate closed-database-not-synced 0 Database/DatabaseSet.cs 'using var lease = _
   'if (BUG && !HasOpen(name)) return; @'
 
 # Broken rules in the code around the Raft core. For those of votes, conflicts and membership, see its own SabotageTests.
-loop=Replication/Consensus/RaftLoop.cs
+loop=Cluster/Consensus/RaftLoop.cs
 mutate messages-before-write 0 $loop 'in ready.MessagesBeforeSync)' 'in ready.MessagesBeforeSync.Concat(BUG ? ready.Messages : []))'
 mutate uncommitted-applied 0 $loop 'PublishCommit(ready.CommitIndex);' 'PublishCommit(BUG ? _storage.LastIndex : ready.CommitIndex);'
 mutate reads-unconfirmed 0 $loop '_reads.Add(' 'if (BUG && _leadership.IsLeader) waiter.TrySetResult(CommitIndex); else @'
