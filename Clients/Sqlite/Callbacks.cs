@@ -115,7 +115,7 @@ internal sealed class Callbacks(Func<string, List<SqlValue[]>> query, Func<strin
     /// <summary>Refuses the statement if the schema uses a function or collation of the nodes that the application has replaced.</summary>
     private void CheckSchema(List<Definition> replaced)
     {
-        var conditions = replaced.Select(definition => $"instr(lower(sql), '{definition.Name.Replace("'", "''")}')");
+        var conditions = replaced.Select(definition => $"instr(lower(sql), {SqlName.Literal(definition.Name)})");
         var objects = query($"SELECT name, sql FROM sqlite_schema WHERE {string.Join(" OR ", conditions)}");
         foreach (var definition in replaced)
         {

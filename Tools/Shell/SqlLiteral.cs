@@ -56,7 +56,7 @@ internal static class SqlLiteral
         }
 
         var text = Encoding.UTF8.GetString(bytes);
-        var quoted = $"'{text.Replace("'", "''", StringComparison.Ordinal)}'";
+        var quoted = SqlName.Literal(text);
         if (!text.Contains('\r', StringComparison.Ordinal))
         {
             return quoted;

@@ -71,7 +71,7 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
 
     /// <summary>Returns a query for the origin of this statement's columns; null for a statement whose columns have none.</summary>
     public BoundStatement? DescribeColumns() =>
-        Pragma is null && FirstWord != "EXPLAIN" ? new($"PRAGMA {Pragma.ResultInfo}('{(Described ?? Sql).Replace("'", "''")}')", []) : null;
+        Pragma is null && FirstWord != "EXPLAIN" ? new($"PRAGMA {Pragma.ResultInfo}({SqlName.Literal(Described ?? Sql)})", []) : null;
 
     private static string TextFor(string sql, int parameterCount) => parameterCount > NamesMax ? ParameterNames.Anonymize(sql) : sql;
 

@@ -12,4 +12,7 @@ internal static class SqlName
     /// <summary>The name in double quotes, so that SQLite always reads it as a name.</summary>
     /// <param name="name">Any text without NUL, which would end the statement for SQLite.</param>
     public static string Quote(string name) => $"\"{name.Replace("\"", "\"\"", StringComparison.Ordinal)}\"";
+
+    /// <summary>The text in single quotes, so that SQLite reads it as a string. The text must not contain NUL either.</summary>
+    public static string Literal(string text) => $"'{text.Replace("'", "''", StringComparison.Ordinal)}'";
 }

@@ -20,7 +20,7 @@ internal static class SqlLiteral
                 FailureCode.BadRequest,
                 $"\"{where}\" contains a NUL character, which is not allowed in a default value. Nothing was done."
             ),
-            SqlValueKind.Text => $"'{value.Text.Replace("'", "''", StringComparison.Ordinal)}'",
+            SqlValueKind.Text => SqlName.Literal(value.Text),
             SqlValueKind.Blob => $"x'{Convert.ToHexString(value.Blob)}'",
             _ => throw new ArgumentOutOfRangeException(nameof(value), value.Kind, null),
         };

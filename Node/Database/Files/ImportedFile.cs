@@ -668,7 +668,7 @@ internal sealed class ImportedFile
     {
         foreach (var table in PlainSqlite.Texts(connection, "SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage > 0"))
         {
-            var (name, literal) = (SqlName.Quote(table), $"'{table.Replace("'", "''", StringComparison.Ordinal)}'");
+            var (name, literal) = (SqlName.Quote(table), SqlName.Literal(table));
 
             // Only tables WITHOUT ROWID are also indexes. If columns hide all names of the rowid, a primary key may be another one.
             if (PlainSqlite.Texts(connection, $"SELECT name FROM temp.pragma_index_info({literal}, 'main')").Count > 0)

@@ -95,5 +95,5 @@ internal static unsafe class ResultInfo
         return $"{Text(table)}, {Text(column)}, {isNotNull}, {isKey}, {isUnique}, {isAutoincrement}, {collationName}";
     }
 
-    private static string Text(string? text) => text is null ? "NULL" : $"'{text.Replace("'", "''", StringComparison.Ordinal)}'";
+    private static string Text(string? text) => text is null ? "NULL" : SqlName.Literal(text);
 }
