@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using DistDb.Data;
 using DistDb.Node.Commands;
+using DistDb.Node.Machine.Settings;
 using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Admin;
@@ -63,7 +64,7 @@ internal static class CompactTool
             var line =
                 settings.Json ? new JsonObject { ["database"] = name, ["unused_bytes"] = unused }.ToJsonString()
                 : unused == 0 ? $"{name}: no unused space."
-                : $"{name}: each node releases {ByteSize.Describe(unused)} in the background.";
+                : $"{name}: each node releases {Units.Size(unused)} in the background.";
             output.WriteLine(line);
         }
 

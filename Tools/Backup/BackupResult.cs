@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json.Serialization;
 using DistDb.Node.Backups;
+using DistDb.Node.Machine.Settings;
 
 namespace DistDb.Tools.Backup;
 
@@ -15,7 +16,7 @@ internal sealed record BackupResult(string File, long Bytes, long Index)
 
     /// <summary>Describes the backup in one line.</summary>
     public string Describe() =>
-        string.Create(CultureInfo.InvariantCulture, $"Saved {File} ({ByteSize.Describe(Bytes)}, verified), as of log entry {Index}.");
+        string.Create(CultureInfo.InvariantCulture, $"Saved {File} ({Units.Size(Bytes)}, verified), as of log entry {Index}.");
 }
 
 /// <summary>JSON output of the backup, restore and import tools.</summary>

@@ -3,6 +3,7 @@ using System.Globalization;
 using DistDb.Data;
 using DistDb.Node.Api;
 using DistDb.Node.Api.Admin;
+using DistDb.Node.Machine.Settings;
 using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Backup;
@@ -53,8 +54,7 @@ internal sealed class Upload(ConnectionSettings settings, InvocationConfiguratio
                     ? ToolJson.Write(answer, ApiJsonContext.Default.RestoreAnswer)
                     : string.Create(
                         CultureInfo.InvariantCulture,
-                        $"Imported {answer.Database} ({ByteSize.Describe(answer.Bytes)}) to all nodes in "
-                            + $"{answer.ElapsedMs / 1000:0.0} s."
+                        $"Imported {answer.Database} ({Units.Size(answer.Bytes)}) to all nodes in " + $"{answer.ElapsedMs / 1000:0.0} s."
                     )
             );
             if (answer.Tokens is [_, ..] tokens)

@@ -23,9 +23,9 @@ export function formatMs(ms: number): string {
   return ms >= 1000 ? `${round(ms / 1000)} s` : `${round(ms)} ms`
 }
 
-/** 512 B, 12.3 KB, 4.5 MB */
+/** 512 B, 12.3 KiB, 4.5 MiB */
 export function formatBytes(bytes: number): string {
-  const units = ['B', 'KB', 'MB', 'GB', 'TB']
+  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB']
   let value = bytes
   let unit = 0
   while (value >= 1024 && unit < units.length - 1) {

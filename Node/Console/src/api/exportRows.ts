@@ -102,7 +102,7 @@ export async function readAllRows(connection: Connection, search: object): Promi
   })
   if (answer.cut !== undefined) {
     throw answer.cut === 'full'
-      ? new FileError('Too much to copy', 'The rows have more than 64 MB. Nothing was copied. Export them to a file.')
+      ? new FileError('Too much to copy', 'The rows have more than 64 MiB. Nothing was copied. Export them to a file.')
       : new FileError('Rows are missing', 'The node stopped sending rows, usually because of its time limit. Nothing was copied.')
   }
 

@@ -127,7 +127,7 @@ function Done({ run, statement, outcome }: DoneProps) {
       {cut && (
         <div className="sql-result-bar" role="alert">
           {cut === 'full'
-            ? `Results are limited to ${formatInteger(rowsMax)} rows or 64 MB. Add WHERE, LIMIT or OFFSET to see other rows.`
+            ? `Results are limited to ${formatInteger(rowsMax)} rows or 64 MiB. Add WHERE, LIMIT or OFFSET to see other rows.`
             : 'Rows are missing: the node stopped sending them, usually because of its time limit. See its log, or select fewer rows.'}
         </div>
       )}
