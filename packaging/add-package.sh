@@ -14,7 +14,7 @@ folders_of() { # package
   case $1 in
     DistDb.Data) echo Clients/Data ;;
     DistDb.Sqlite | DistDb.EntityFrameworkCore) echo Clients/Data "Clients/${1#DistDb.}" ;;
-    DistDb.Hosting | DistDb.S3) echo Clients/Data Node "Clients/${1#DistDb.}" ;;
+    DistDb.Hosting | DistDb.S3) echo Clients/Data Node/Host "Clients/${1#DistDb.}" ;;
     DistDb.Aspire.Hosting) echo Clients/Data Clients/Aspire ;;
     *) fail "unknown package $1; docs/install.md lists all." ;;
   esac

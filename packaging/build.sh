@@ -133,7 +133,7 @@ for target in "$@"; do
   echo "Building $target ..."
   case $target in
     nuget)
-      for project in Clients/Data Clients/Sqlite Clients/EntityFrameworkCore Node Clients/Hosting Clients/S3 Clients/Aspire; do
+      for project in Clients/Data Clients/Sqlite Clients/EntityFrameworkCore Node/Host Clients/Hosting Clients/S3 Clients/Aspire; do
         build pack "$project" -o "$out"
         write_sbom "$project"/*.csproj "$(basename "$project"/*.csproj .csproj)"
       done
