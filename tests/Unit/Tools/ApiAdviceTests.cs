@@ -14,6 +14,7 @@ public sealed partial class ApiAdviceTests
         var files = Directory
             .GetDirectories(Repository.PathOf("Node"))
             .Where(folder => Path.GetFileName(folder) != "Console")
+            .Append(Repository.PathOf("Master"))
             .SelectMany(folder => Directory.GetFiles(folder, "*.cs", SearchOption.AllDirectories));
         var source = Concatenation().Replace(string.Concat(files.Select(File.ReadAllText)), "").Replace("\\\"", "\"");
 
