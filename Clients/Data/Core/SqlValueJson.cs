@@ -65,7 +65,7 @@ internal static class SqlValueJson
         value.TryFormat(text, out var length, "R", CultureInfo.InvariantCulture);
         if (double.IsPow2(Math.Abs(value)) && double.Parse(text[..length], CultureInfo.InvariantCulture) != value)
         {
-            // .NET prints too few digits for some of these (findings/dotnet-double-text-does-not-round-trip.sh).
+            // Before 11, .NET prints too few digits for some of these (findings/dotnet-double-text-does-not-round-trip.sh).
             value.TryFormat(text, out length, "G17", CultureInfo.InvariantCulture);
         }
 

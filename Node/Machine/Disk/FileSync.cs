@@ -4,7 +4,7 @@ using Microsoft.Win32.SafeHandles;
 namespace DistDb.Node.Machine.Disk;
 
 /// <summary>
-/// Syncs files to disk, and checks the result. .NET's own methods ignore errors of <c>fsync</c> (findings/dotnet-flush-ignores-errors.sh),
+/// Syncs files to disk, and checks the result. .NET's own methods would go around the <see cref="DiskAccount"/> and the simulator,
 /// so BannedSymbols.txt forbids them. After a failure, the file's content on disk is unknown even if a later sync succeeds: write it again.
 /// </summary>
 internal static class FileSync

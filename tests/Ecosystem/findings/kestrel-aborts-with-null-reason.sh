@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
-# Kestrel of ASP.NET Core 10.0.12 (SDK 10.0.401): when the client of an HTTP/1.1 connection disconnects, Kestrel calls
+# Kestrel of ASP.NET Core 11.0.0 (SDK 11.0.100): when the client of an HTTP/1.1 connection disconnects, Kestrel calls
 # ConnectionContext.Abort with null, although its parameter is declared non-nullable. A transport that uses the reason throws there, before
 # Kestrel cancels HttpContext.RequestAborted, so the request keeps running. Expected: a reason. Observed: null.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
 cd "$folder"
-echo '{"sdk": {"version": "10.0.401", "rollForward": "disable"}}' > global.json
+echo '{"sdk": {"version": "11.0.100", "rollForward": "disable"}}' > global.json
 cat > check.csproj <<'XML'
 <Project Sdk="Microsoft.NET.Sdk.Web">
   <PropertyGroup>
-    <TargetFramework>net10.0</TargetFramework>
+    <TargetFramework>net11.0</TargetFramework>
     <ImplicitUsings>enable</ImplicitUsings>
     <Nullable>enable</Nullable>
   </PropertyGroup>

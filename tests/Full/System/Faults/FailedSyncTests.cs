@@ -3,8 +3,7 @@ using DistDb.Tests.Support;
 namespace DistDb.Tests.System.Faults;
 
 /// <summary>
-/// Real processes whose <c>fsync</c> fails. .NET 10.0.12 hides this error (findings/dotnet-flush-ignores-errors.sh), and so do SQLite's
-/// automatic checkpoints; a simulated file would not.
+/// Real processes whose <c>fsync</c> fails. SQLite's automatic checkpoints hide this error; a simulated file would not.
 /// </summary>
 public sealed class FailedSyncTests : IAsyncLifetime
 {

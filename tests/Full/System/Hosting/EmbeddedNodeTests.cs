@@ -445,7 +445,7 @@ public sealed class EmbeddedNodeTests : IDisposable
         _log.Collector.GetSnapshot().Should().NotContain(record => record.Level >= LogLevel.Error);
     }
 
-    /// <summary>Kestrel 10.0.12 then aborts the connection without a reason (findings/kestrel-aborts-with-null-reason.sh).</summary>
+    /// <summary>Kestrel then aborts the connection without a reason (findings/kestrel-aborts-with-null-reason.sh).</summary>
     [Fact]
     public async Task Cancelling_a_statement_of_a_transaction_ends_it_on_the_node()
     {
