@@ -5,83 +5,73 @@ using Microsoft.EntityFrameworkCore.Query;
 using Microsoft.EntityFrameworkCore.TestModels.TransportationModel;
 using Microsoft.EntityFrameworkCore.TestUtilities;
 using Microsoft.EntityFrameworkCore.Update;
-using Xunit.Abstractions;
+using Xunit;
 
 namespace DistDb.EfCoreTests;
 
 public sealed class NonSharedModelBulkUpdates(NonSharedFixture fixture) : NonSharedModelBulkUpdatesRelationalTestBase(fixture)
 {
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    protected override ITestStoreFactory NonSharedTestStoreFactory => StoreFactory.Instance;
 }
 
 public sealed class NonSharedModelUpdates(NonSharedFixture fixture) : NonSharedModelUpdatesTestBase(fixture)
 {
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    protected override ITestStoreFactory NonSharedTestStoreFactory => StoreFactory.Instance;
 }
 
 public sealed class AdHocAdvancedMappings(NonSharedFixture fixture) : AdHocAdvancedMappingsQueryRelationalTestBase(fixture)
 {
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
-}
-
-public sealed class AdHocComplexType(NonSharedFixture fixture) : AdHocComplexTypeQueryRelationalTestBase(fixture)
-{
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
-}
-
-public sealed class AdHocManyToMany(NonSharedFixture fixture) : AdHocManyToManyQueryRelationalTestBase(fixture)
-{
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    protected override ITestStoreFactory NonSharedTestStoreFactory => StoreFactory.Instance;
 }
 
 public sealed class AdHocNavigations(NonSharedFixture fixture) : AdHocNavigationsQueryRelationalTestBase(fixture)
 {
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    protected override ITestStoreFactory NonSharedTestStoreFactory => StoreFactory.Instance;
 }
 
 public sealed class AdHocQueryFilters(NonSharedFixture fixture) : AdHocQueryFiltersQueryRelationalTestBase(fixture)
 {
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    protected override ITestStoreFactory NonSharedTestStoreFactory => StoreFactory.Instance;
 }
 
 public sealed class EntitySplitting(NonSharedFixture fixture, ITestOutputHelper output) : EntitySplittingTestBase(fixture, output)
 {
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    protected override ITestStoreFactory NonSharedTestStoreFactory => StoreFactory.Instance;
 }
 
 public sealed class EntitySplittingQuery(NonSharedFixture fixture) : EntitySplittingQueryTestBase(fixture)
 {
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    protected override ITestStoreFactory NonSharedTestStoreFactory => StoreFactory.Instance;
 }
 
 public sealed class Operators(NonSharedFixture fixture) : OperatorsQueryTestBase(fixture)
 {
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    protected override ITestStoreFactory NonSharedTestStoreFactory => StoreFactory.Instance;
 }
 
 public sealed class OwnedEntity(NonSharedFixture fixture) : OwnedEntityQueryRelationalTestBase(fixture)
 {
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    protected override ITestStoreFactory NonSharedTestStoreFactory => StoreFactory.Instance;
 }
 
 public sealed class SharedType(NonSharedFixture fixture) : SharedTypeQueryRelationalTestBase(fixture)
 {
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    protected override ITestStoreFactory NonSharedTestStoreFactory => StoreFactory.Instance;
 }
 
 public sealed class ToSqlQuery(NonSharedFixture fixture) : ToSqlQueryTestBase(fixture)
 {
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    protected override ITestStoreFactory NonSharedTestStoreFactory => StoreFactory.Instance;
 }
 
 public sealed class TPTTableSplitting(NonSharedFixture fixture, ITestOutputHelper output) : TPTTableSplittingTestBase(fixture, output)
 {
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    protected override ITestStoreFactory NonSharedTestStoreFactory => StoreFactory.Instance;
 }
 
 public sealed class TableSplitting(NonSharedFixture fixture, ITestOutputHelper output) : TableSplittingTestBase(fixture, output)
 {
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    protected override ITestStoreFactory NonSharedTestStoreFactory => StoreFactory.Instance;
 
     protected override void OnModelCreating(ModelBuilder modelBuilder)
     {
@@ -90,19 +80,9 @@ public sealed class TableSplitting(NonSharedFixture fixture, ITestOutputHelper o
     }
 }
 
-public sealed class NonSharedPrimitiveCollections(NonSharedFixture fixture) : NonSharedPrimitiveCollectionsQueryRelationalTestBase(fixture)
-{
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
-
-    protected override DbContextOptionsBuilder SetParameterizedCollectionMode(
-        DbContextOptionsBuilder optionsBuilder,
-        ParameterTranslationMode parameterizedCollectionMode
-    ) => Store.Change(optionsBuilder, options => options.WithUseParameterizedCollectionMode(parameterizedCollectionMode));
-}
-
 public sealed class AdHocMiscellaneous(NonSharedFixture fixture) : AdHocMiscellaneousQueryRelationalTestBase(fixture)
 {
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    protected override ITestStoreFactory NonSharedTestStoreFactory => StoreFactory.Instance;
 
     protected override DbContextOptionsBuilder SetParameterizedCollectionMode(
         DbContextOptionsBuilder optionsBuilder,
@@ -111,11 +91,20 @@ public sealed class AdHocMiscellaneous(NonSharedFixture fixture) : AdHocMiscella
 
     protected override Task Seed2951(Context2951 context) =>
         context.Database.ExecuteSqlRawAsync("CREATE TABLE ZeroKey AS SELECT NULL AS Id");
+
+    /// <summary>The tests expect a status with two requests, one with none, and one with a single request.</summary>
+    protected override Task Seed30915(Context30915 context) =>
+        context.Database.ExecuteSqlRawAsync(
+            """
+            INSERT INTO Statuses (PickupStatusId, Name) VALUES (1, 'two'), (2, 'none'), (3, 'one');
+            INSERT INTO Requests (PickupStatusId, Priority) VALUES (1, 5), (1, NULL), (3, 7);
+            """
+        );
 }
 
 public sealed class AdHocQuerySplitting(NonSharedFixture fixture) : AdHocQuerySplittingQueryTestBase(fixture)
 {
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    protected override ITestStoreFactory NonSharedTestStoreFactory => StoreFactory.Instance;
 
     protected override DbContextOptionsBuilder SetQuerySplittingBehavior(
         DbContextOptionsBuilder optionsBuilder,

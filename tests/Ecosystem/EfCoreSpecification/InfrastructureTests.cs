@@ -54,7 +54,7 @@ public class TransactionInterception(InterceptionFixture<TransactionInterception
 public sealed class MaterializationInterception(NonSharedFixture fixture)
     : MaterializationInterceptionTestBase<MaterializationInterception.Library>(fixture)
 {
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    protected override ITestStoreFactory NonSharedTestStoreFactory => StoreFactory.Instance;
 
     public sealed class Library(DbContextOptions options) : LibraryContext(options)
     {

@@ -1,7 +1,8 @@
-using Microsoft.EntityFrameworkCore.BulkUpdates;
+using Microsoft.EntityFrameworkCore.BulkUpdates.Inheritance;
 using Microsoft.EntityFrameworkCore.Query;
+using Microsoft.EntityFrameworkCore.Query.Inheritance;
 using Microsoft.EntityFrameworkCore.TestUtilities;
-using Xunit.Abstractions;
+using Xunit;
 
 namespace DistDb.EfCoreTests;
 
@@ -11,6 +12,17 @@ public sealed class TPHFixture : TPHInheritanceQueryFixture
 }
 
 public sealed class TPHInheritance(TPHFixture fixture, ITestOutputHelper output) : TPHInheritanceQueryTestBase<TPHFixture>(fixture, output);
+
+public sealed class TPHComplexColumns(TPHFixture fixture, ITestOutputHelper output)
+    : TPHInheritanceTableSplittingQueryRelationalTestBase<TPHFixture>(fixture, output);
+
+public sealed class TPHJsonFixture : TPHInheritanceJsonQueryRelationalFixtureBase
+{
+    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+}
+
+public sealed class TPHComplexJson(TPHJsonFixture fixture, ITestOutputHelper output)
+    : TPHInheritanceJsonQueryRelationalTestBase<TPHJsonFixture>(fixture, output);
 
 public sealed class TPHBulkFixture : TPHInheritanceBulkUpdatesFixture
 {
@@ -26,6 +38,17 @@ public sealed class TPTFixture : TPTInheritanceQueryFixture
 }
 
 public sealed class TPTInheritance(TPTFixture fixture, ITestOutputHelper output) : TPTInheritanceQueryTestBase<TPTFixture>(fixture, output);
+
+public sealed class TPTComplexColumns(TPTFixture fixture, ITestOutputHelper output)
+    : TPTInheritanceTableSplittingQueryRelationalTestBase<TPTFixture>(fixture, output);
+
+public sealed class TPTJsonFixture : TPTInheritanceJsonQueryRelationalFixtureBase
+{
+    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+}
+
+public sealed class TPTComplexJson(TPTJsonFixture fixture, ITestOutputHelper output)
+    : TPTInheritanceJsonQueryRelationalTestBase<TPTJsonFixture>(fixture, output);
 
 public sealed class TPTBulkFixture : TPTInheritanceBulkUpdatesFixture
 {
@@ -44,6 +67,19 @@ public sealed class TPCFixture : TPCInheritanceQueryFixture
 }
 
 public sealed class TPCInheritance(TPCFixture fixture, ITestOutputHelper output) : TPCInheritanceQueryTestBase<TPCFixture>(fixture, output);
+
+public sealed class TPCComplexColumns(TPCFixture fixture, ITestOutputHelper output)
+    : TPCInheritanceTableSplittingQueryRelationalTestBase<TPCFixture>(fixture, output);
+
+public sealed class TPCJsonFixture : TPCInheritanceJsonQueryRelationalFixtureBase
+{
+    public override bool UseGeneratedKeys => false;
+
+    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+}
+
+public sealed class TPCComplexJson(TPCJsonFixture fixture, ITestOutputHelper output)
+    : TPCInheritanceJsonQueryRelationalTestBase<TPCJsonFixture>(fixture, output);
 
 public sealed class TPCBulkFixture : TPCInheritanceBulkUpdatesFixture
 {

@@ -1,3 +1,5 @@
+using System.Reflection;
+using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Migrations;
 using Microsoft.EntityFrameworkCore.Scaffolding;
 using Microsoft.EntityFrameworkCore.TestUtilities;
@@ -45,5 +47,16 @@ public sealed class Migrations(Migrations.Fixed fixture) : MigrationsTestBase<Mi
                     designTime.First(s => s.ServiceType == typeof(IDatabaseModelFactory)).ImplementationType!
                 );
         }
+    }
+}
+
+/// <summary>Each test creates, compiles and applies migrations in the running process.</summary>
+public sealed class RuntimeMigrations(RuntimeMigrations.Fixed fixture) : RuntimeMigrationTestBase<RuntimeMigrations.Fixed>(fixture)
+{
+    protected override Assembly ProviderAssembly => Store.DesignTimeServices.GetType().Assembly;
+
+    public sealed class Fixed : RuntimeMigrationFixtureBase
+    {
+        protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
     }
 }

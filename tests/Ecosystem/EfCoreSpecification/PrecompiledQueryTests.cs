@@ -3,7 +3,6 @@ using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Query;
 using Microsoft.EntityFrameworkCore.TestUtilities;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace DistDb.EfCoreTests;
 
@@ -43,7 +42,7 @@ public sealed class PrecompiledSqlPregeneration(PrecompiledSqlPregeneration.Fixe
 public sealed class AdHocPrecompiled(NonSharedFixture fixture, ITestOutputHelper output)
     : AdHocPrecompiledQueryRelationalTestBase(fixture, output)
 {
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    protected override ITestStoreFactory NonSharedTestStoreFactory => StoreFactory.Instance;
 
     protected override PrecompiledQueryTestHelpers PrecompiledQueryTestHelpers { get; } = new QueryCompilation();
 }

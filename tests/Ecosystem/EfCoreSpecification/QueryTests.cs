@@ -37,8 +37,6 @@ public sealed class JsonFixture : JsonQueryRelationalFixture
     }
 }
 
-public sealed class JsonColumns(JsonFixture fixture) : JsonQueryRelationalTestBase<JsonFixture>(fixture);
-
 public sealed class NullSemanticsFixture : NullSemanticsQueryFixtureBase
 {
     protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
@@ -191,6 +189,11 @@ public sealed class OwnedTypes(OwnedTypes.Fixed fixture) : OwnedQueryRelationalT
 public sealed class PrimitiveCollections(PrimitiveCollections.Fixed fixture)
     : PrimitiveCollectionsQueryRelationalTestBase<PrimitiveCollections.Fixed>(fixture)
 {
+    protected override DbContextOptionsBuilder SetParameterizedCollectionMode(
+        DbContextOptionsBuilder optionsBuilder,
+        ParameterTranslationMode parameterizedCollectionMode
+    ) => Store.Change(optionsBuilder, options => options.WithUseParameterizedCollectionMode(parameterizedCollectionMode));
+
     public sealed class Fixed : PrimitiveCollectionsQueryFixtureBase, ITestSqlLoggerFactory
     {
         public TestSqlLoggerFactory TestSqlLoggerFactory => (TestSqlLoggerFactory)ListLoggerFactory;
@@ -205,5 +208,15 @@ public sealed class QueryFilterFuncletization(QueryFilterFuncletization.Fixed fi
     public sealed class Fixed : QueryFilterFuncletizationRelationalFixture
     {
         protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    }
+}
+
+public sealed class JsonFunctions(JsonFunctions.Fixed fixture) : JsonTranslationsRelationalTestBase<JsonFunctions.Fixed>(fixture)
+{
+    public sealed class Fixed : JsonTranslationsQueryFixtureBase
+    {
+        protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+
+        protected override string RemoveJsonProperty(string column, string property) => $"json_remove({column}, '$.{property}')";
     }
 }

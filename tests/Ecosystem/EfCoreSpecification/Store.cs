@@ -111,7 +111,7 @@ internal sealed class Store : RelationalTestStore
         await command.ExecuteNonQueryAsync();
     }
 
-    public override async Task CleanAsync(DbContext context)
+    public override async Task CleanAsync(DbContext context, bool createTables = true)
     {
         // SQLite would continue to use a deleted file.
         await context.Database.CloseConnectionAsync();
@@ -126,7 +126,14 @@ internal sealed class Store : RelationalTestStore
             Drop(context.Database.GetDbConnection());
         }
 
-        await context.Database.EnsureCreatedAsync();
+        if (createTables)
+        {
+            await context.Database.EnsureCreatedAsync();
+        }
+        else
+        {
+            await context.GetService<IRelationalDatabaseCreator>().CreateAsync();
+        }
     }
 
     protected override async Task InitializeAsync(Func<DbContext> createContext, Func<DbContext, Task>? seed, Func<DbContext, Task>? clean)

@@ -88,7 +88,7 @@ public sealed class CompiledModel(NonSharedFixture fixture) : CompiledModelRelat
 {
     protected override TestHelpers TestHelpers => StoreHelpers.Instance;
 
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    protected override ITestStoreFactory NonSharedTestStoreFactory => StoreFactory.Instance;
 
     /// <summary>Without a path, the generated code is compiled and used, but not compared with stored files.</summary>
     protected override BuildSource AddReferences(BuildSource build, string filePath = "")

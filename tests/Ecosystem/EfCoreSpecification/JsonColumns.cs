@@ -1,12 +1,11 @@
 using System.Text.Json;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Query;
-using Microsoft.EntityFrameworkCore.TestUtilities;
 
 namespace DistDb.EfCoreTests;
 
-/// <summary>The tests need rows with incomplete or invalid JSON, which EF cannot write itself.</summary>
-public sealed class AdHocJsonQuery(NonSharedFixture fixture) : AdHocJsonQueryRelationalTestBase(fixture)
+/// <summary>Some tests need rows with incomplete or invalid JSON, which EF cannot write itself.</summary>
+public sealed class JsonColumns(JsonFixture fixture) : JsonQueryRelationalTestBase<JsonFixture>(fixture)
 {
     private static readonly object _dated = new { DoB = new DateTime(2000, 1, 1), Unmapped = new { Size = 1 } };
 
@@ -19,8 +18,6 @@ public sealed class AdHocJsonQuery(NonSharedFixture fixture) : AdHocJsonQueryRel
         NestedReference = _dated,
         NestedCollection = Two(_dated),
     };
-
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
 
     protected override async Task Seed21006(Context21006 context)
     {
