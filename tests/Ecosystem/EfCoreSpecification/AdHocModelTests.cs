@@ -96,7 +96,7 @@ public sealed class AdHocMiscellaneous(NonSharedFixture fixture) : AdHocMiscella
     protected override Task Seed30915(Context30915 context) =>
         context.Database.ExecuteSqlRawAsync(
             """
-            INSERT INTO Statuses (PickupStatusId, Name) VALUES (1, 'two'), (2, 'none'), (3, 'one');
+            INSERT INTO Statuses (PickupStatusId, Name) VALUES (1, 'Active'), (2, 'NoRequests'), (3, 'Busy');
             INSERT INTO Requests (PickupStatusId, Priority) VALUES (1, 5), (1, NULL), (3, 7);
             """
         );

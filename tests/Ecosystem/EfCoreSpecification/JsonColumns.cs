@@ -133,6 +133,7 @@ public sealed class JsonColumns(JsonFixture fixture) : JsonQueryRelationalTestBa
             new
             {
                 Id = 1,
+                Name = "e1",
                 Reference = new { ShadowString = "Foo" },
                 ReferenceWithCtor = new { ShadowInt = 143 },
                 Collection = new[] { new { ShadowDouble = 5.5 }, new { ShadowDouble = 20.5 } },

@@ -1,3 +1,4 @@
+using System.Data.Common;
 using System.Reflection;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Migrations;
@@ -51,12 +52,15 @@ public sealed class Migrations(Migrations.Fixed fixture) : MigrationsTestBase<Mi
 }
 
 /// <summary>Each test creates, compiles and applies migrations in the running process.</summary>
-public sealed class RuntimeMigrations(RuntimeMigrations.Fixed fixture) : RuntimeMigrationTestBase<RuntimeMigrations.Fixed>(fixture)
+public sealed class RuntimeMigrations(RuntimeMigrationsFixture fixture) : RuntimeMigrationTestBase<RuntimeMigrationsFixture>(fixture)
 {
     protected override Assembly ProviderAssembly => Store.DesignTimeServices.GetType().Assembly;
 
-    public sealed class Fixed : RuntimeMigrationFixtureBase
+    protected override List<string> GetTableNames(DbConnection connection)
     {
-        protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+        using var command = connection.CreateCommand();
+        command.CommandText = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND name NOT GLOB '__EF*'";
+        using var reader = command.ExecuteReader();
+        return [.. reader.Cast<DbDataRecord>().Select(row => row.GetString(0))];
     }
 }

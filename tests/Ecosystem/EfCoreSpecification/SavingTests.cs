@@ -68,6 +68,7 @@ public sealed class StoreGenerated(StoreGenerated.Fixed fixture) : StoreGenerate
                     (_, _, true) => "Tina Rex",
                     _ => Has(name, "Computed") ? "Alan" : null,
                 });
+            SetDefaults<WithBackingFields>(modelBuilder, name => Has(name, "Nullable") ? 1 : null);
             SetDefaults<WithNoBackingFields>(modelBuilder, Sentinel);
             SetDefaults<WithNullableBackingFields>(modelBuilder, Sentinel);
             SetDefaults<WithObjectBackingFields>(modelBuilder, Sentinel);
