@@ -87,7 +87,7 @@ mutate resumption-not-awaited 0 $locks/ResumptionWait.cs 'return _awaited.Count 
 mutate old-leader-not-awaited 0 $locks/ResumptionWait.cs ' && !leadership.LeadsByTransfer' ' && (BUG || !leadership.LeadsByTransfer)'
 
 # Broken rules for a client that resumes its transaction on another node.
-mutate claim-waits-in-line 0 $locks/LockTable.cs 'claim is not null' '@ && !BUG'
+mutate claim-waits-in-line 3 $locks/LockTable.cs 'claim is not null' '@ && !BUG'
 mutate claim-at-any-position 0 $locks/LockTable.cs 'databases.PositionOf(wanted.Database) <= position' 'BUG || @'
 mutate database-not-reserved 27 $locks/LockTable.cs 'isReserved: true' 'isReserved: !BUG'
 mutate resumed-with-new-seed 0 $transactions/Transaction.cs 'options.Resumes?.Context ??' '(BUG ? null : options.Resumes?.Context) ??'

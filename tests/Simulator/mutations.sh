@@ -16,16 +16,24 @@ last_seeds=$state_folder/mutations
 mkdir -p "$last_seeds" "$work/source" "$work/found"
 declare -A listed_seeds
 names=()
+switch='file static class Mutations
+{
+    private static readonly string? _selected = Environment.GetEnvironmentVariable("MUTATION");
+
+    public static bool Is(string name) => name == _selected;
+}'
 
 mutate() { # name seed file, and pairs of code and its replacement
   local name=$1 file=$work/source/Node/$3 text replacement
   names+=("$name")
   listed_seeds[$name]=$2
   text=$(<"$file")
+  # Each file gets its own class, because there is no project that all others refer to.
+  [[ $text == *"$switch"* ]] || text+=$'\n'$switch
   shift 3
   while (($# > 0)); do
     [[ $text == *"$1"* ]] || { echo "$name: ${file#"$work/source/"} no longer contains: $1" >&2; exit 1; }
-    replacement=${2//BUG/global::Mutations.Is(\"$name\")}
+    replacement=${2//BUG/Mutations.Is(\"$name\")}
     text=${text/"$1"/"${replacement//@/"$1"}"}
     shift 2
   done
@@ -39,14 +47,6 @@ build_with_all_bugs() {
   for name in "$@"; do
     [[ -v listed_seeds[$name] ]] || { echo "There is no mutation $name. The list is in tests/Simulator/mutation-list.sh." >&2; exit 2; }
   done
-  cat >"$work/source/Clients/Data/Mutations.cs" <<'CODE'
-internal static class Mutations
-{
-    private static readonly string? _selected = Environment.GetEnvironmentVariable("MUTATION");
-
-    public static bool Is(string name) => name == _selected;
-}
-CODE
   dotnet build tests/Full --nologo -v quiet -clp:NoSummary
   dotnet build "$work/source/Node/Host" -p:BuildConsole=false -p:StrictBuild=false --nologo -v quiet -clp:NoSummary
   cp -r tests/Full/bin/Debug/net11.0 "$work/bin"

@@ -59,6 +59,7 @@ test('data', async ({ page, cluster }) => {
   await open(page, cluster.url(0), `data/${database}/Brand`)
   await page.locator('[data-row="3"][data-column="2"]').dblclick()
   await page.keyboard.type('lan')
+  await expect(page.getByRole('option', { name: /Harbor/ })).toHaveCount(0)
   await expect(page.getByRole('option', { name: /Lantern Estates/ })).toBeVisible()
   await save(page, 'data')
 })
