@@ -212,7 +212,8 @@ internal sealed class DatabaseBackups(
                 Problem =
                     isLost ? Lineage.LackOfMain
                     : health.Of(database).HasDamagedPage ? RepairCoordinator.DescribeDamagedPage(database)
-                    : content.Unreached.Contains(database) || !health.CanServe(database) || (isStrong && rules.Alarms.ContainsKey(database))
+                    : content.Unreached.Contains(database)
+                    || !(isStrong ? health.IsTrusted(database) && !rules.Alarms.ContainsKey(database) : health.CanServe(database))
                         ? DescribeProblem(database)
                     : null,
             };

@@ -76,19 +76,7 @@ internal sealed class NodeAvailability(
     public Failure Unavailable(string? database)
     {
         var name = health.FindFailing(database, file => file.CanServe) ?? database ?? DatabaseName.Cluster;
-        var data = name == DatabaseName.Cluster ? "the data" : $"the database \"{name}\"";
-        if (health.Of(name).CanRead && HasAlarm(name))
-        {
-            return Alarm.RefusalOf(name);
-        }
-
-        var cause = health.Of(name) switch
-        {
-            { CanRead: true, Mark: not null } => $"This node's copy of {data} differs from the leader's, and is waiting to be compared.",
-            { State: ContentState.Outdated or ContentState.Stopped, Reason: var reason } => reason,
-            _ => $"This node's copy of {data} is being replaced with a copy from another node.",
-        };
-        return new(FailureCode.Repairing, $"{cause} Nothing was done; use another node, or try again in a moment.");
+        return health.Of(name).Explain(name, HasAlarm(name));
     }
 
     public string DescribeQuorum() => IsStopping ? "this node is stopping." : membership.DescribeQuorum();

@@ -1,5 +1,4 @@
 using DistDb.Node.Cluster;
-using DistDb.Node.Cluster.Health;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Lanes;
@@ -9,15 +8,13 @@ using DistDb.Node.Repair.Integrity;
 namespace DistDb.Node.Host;
 
 /// <summary>Reads entries and cluster state for the <see cref="WriteScheduler"/>, which knows nothing of files or formats.</summary>
-internal sealed class LaneHost(DatabaseSet databases, AppliedState applied, LocalComparisons comparisons, Doubts doubts) : ILaneHost
+internal sealed class LaneHost(DatabaseSet databases, AppliedState applied, LocalComparisons comparisons) : ILaneHost
 {
     public bool IsUnformed => !applied.IsFormed;
 
     public IReadOnlySet<string> Databases => databases.Names;
 
     public bool HasAlarm(string database) => applied.Rules.Alarms.ContainsKey(database);
-
-    public bool IsDoubted(string database) => doubts.Contains(database);
 
     public bool HasSubscribers(string database) => databases.ChangeNotifier.IsAwaited(database);
 

@@ -178,8 +178,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Log.Disk,
                 time
             );
-            var doubts = new Doubts(Databases, time);
-            var host = new LaneHost(Databases, Applied, local, doubts);
+            var host = new LaneHost(Databases, Applied, local);
             var parallelMax = Math.Max(WorkerPool.ParallelMin, runtime.ProcessorCount);
             var resumptions = new ResumptionWait(() => Directory.Peers.Where(peer => transport.StateOf(peer).IsReachable), time);
             Scheduler = new(queue, Pending, Position, Health, resumptions, Log, checkpoints, host, parallelMax, time);
@@ -216,7 +215,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Directory,
                 Reports,
                 Verifier,
-                doubts,
+                Health,
                 alarm => Submit(alarm, default),
                 runtime,
                 logger
@@ -337,10 +336,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Staleness.Measure,
                 options.RequestTimeout,
                 time
-            )
-            {
-                IsDoubted = doubts.Contains,
-            };
+            );
 
             // Members
             var removeDeadAfter = options.Maintenance.RemoveDeadAfter;

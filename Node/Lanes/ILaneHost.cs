@@ -18,9 +18,6 @@ internal interface ILaneHost
     /// <summary>Whether a database is under an <see cref="Alarm"/>.</summary>
     bool HasAlarm(string database);
 
-    /// <summary>Whether a database's writes must wait for a comparison.</summary>
-    bool IsDoubted(string database);
-
     /// <summary>Whether a client of this node waits for the next changes of a database.</summary>
     bool HasSubscribers(string database);
 

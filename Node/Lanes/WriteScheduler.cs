@@ -1148,8 +1148,7 @@ internal sealed class WriteScheduler
     /// During an alarm, writes are taken from the queue even if the file is marked, so that they can be refused. Otherwise they would time
     /// out.
     /// </summary>
-    private bool TakesWrites(string lane) =>
-        _host.HasAlarm(lane) ? _health.CanRead(lane) : _health.CanServe(lane) && !_host.IsDoubted(lane);
+    private bool TakesWrites(string lane) => _host.HasAlarm(lane) ? _health.CanRead(lane) : _health.IsTrusted(lane);
 
     private bool IsFree(string lane) => _lanes.Find(lane)?.IsFree != false;
 

@@ -1,3 +1,4 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Raft;
 
@@ -5,7 +6,7 @@ namespace DistDb.Node.Cluster.Health;
 
 /// <summary>
 /// Records what a node knows about the content of one database file, and decides what the node may do with that file. It is an immutable
-/// state machine without a clock, thread or disk, in which each event returns the next state. Only <c>RepairCoordinator</c> applies
+/// state machine without a clock, thread or disk, in which each event returns the next state. Only the project Repair applies
 /// events. docs/architecture.md has the table of transitions.
 /// </summary>
 internal sealed record FileHealth
@@ -33,6 +34,12 @@ internal sealed record FileHealth
 
     /// <summary>The mark in the file, or null.</summary>
     public FileMark? Mark { get; private init; }
+
+    /// <summary>
+    /// The comparison that has found the file wrong, and the tick at which its result arrived; null if there is none, or its verdict has
+    /// been applied.
+    /// </summary>
+    public (LogIndex Comparison, long AtMs)? Doubt { get; private init; }
 
     /// <summary>
     /// Whether a page of the file has had a wrong checksum. The file stays in place and follows the log until a copy has arrived, because
@@ -67,8 +74,14 @@ internal sealed record FileHealth
     /// <summary>Whether the file can serve at least local reads.</summary>
     public bool CanRead => State == ContentState.Good && !HasDonor;
 
-    /// <summary>Whether the file can serve all requests, including writes if this node is the leader.</summary>
+    /// <summary>Whether the file can serve all requests, as far as this node knows by itself.</summary>
     public bool CanServe => CanRead && Mark is null;
+
+    /// <summary>
+    /// Whether no comparison has contradicted the file either. Current reads need this, and so do the leader's writes: a file that a repair
+    /// will replace must not become the only one that contains the result of a write.
+    /// </summary>
+    public bool IsTrusted => CanServe && Doubt is null;
 
     /// <summary>
     /// Whether nothing is known to be wrong with the file. Otherwise the node's status reports the file, and peers copy it from another
@@ -85,6 +98,33 @@ internal sealed record FileHealth
         : !CanRead ? 2
         : HasDamagedPage ? 1
         : 0;
+
+    /// <summary>The error for a request that the file may not serve.</summary>
+    /// <param name="name">The file's database.</param>
+    /// <param name="hasAlarm">Whether that database is under an <see cref="Alarm"/>.</param>
+    public Failure Explain(string name, bool hasAlarm)
+    {
+        if (CanRead && hasAlarm)
+        {
+            return Alarm.RefusalOf(name);
+        }
+
+        var copy = $"This node's copy of {(name == DatabaseName.Cluster ? "the data" : $"the database \"{name}\"")}";
+        var cause = this switch
+        {
+            { CanRead: true, Mark: not null } => $"{copy} differs from the leader's, and is waiting to be compared.",
+            { CanRead: true, Doubt: not null } => $"{copy} differs from another node's, and is waiting to be compared.",
+            { State: ContentState.Outdated or ContentState.Stopped } => Reason,
+            _ => $"{copy} is being replaced with a copy from another node.",
+        };
+        return new(FailureCode.Repairing, $"{cause} Nothing was done; use another node, or try again in a moment.");
+    }
+
+    /// <summary>A comparison has found the file wrong, and its verdict is not applied yet.</summary>
+    public FileHealth Doubted(LogIndex comparison, long nowMs) => this with { Doubt = (comparison, nowMs) };
+
+    /// <summary>The doubts of all comparisons up to this entry have ended.</summary>
+    public FileHealth Cleared(LogIndex comparison) => Doubt?.Comparison <= comparison ? this with { Doubt = null } : this;
 
     /// <summary>A comparison has confirmed the content.</summary>
     public FileHealth FoundEqual() => State == ContentState.Good ? this with { RepairCount = 0 } : this;

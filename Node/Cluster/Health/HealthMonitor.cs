@@ -19,6 +19,7 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
         StringComparer.Ordinal
     );
 
+    private volatile ImmutableSortedSet<string> _doubted = ImmutableSortedSet.Create<string>(StringComparer.Ordinal);
     private volatile int _outdatedCount;
 
     // The cached sum of the trouble of all files. The Raft loop reads it at each tick, and a new node lacks thousands of databases.
@@ -37,6 +38,9 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
     /// </summary>
     public IReadOnlyDictionary<string, FileHealth> Faulty => _faulty;
 
+    /// <summary>The names of the <see cref="Files"/> that have a <see cref="FileHealth.Doubt"/>, sorted.</summary>
+    public IEnumerable<string> Doubted => _doubted;
+
     /// <summary>How many of the <see cref="Files"/> are outdated.</summary>
     public int OutdatedCount => _outdatedCount;
 
@@ -53,6 +57,9 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
 
     /// <inheritdoc cref="FileHealth.CanServe"/>
     public bool CanServe(string? database) => FindFailing(database, static file => file.CanServe) is null;
+
+    /// <inheritdoc cref="FileHealth.IsTrusted"/>
+    public bool IsTrusted(string database) => FindFailing(database, static file => file.IsTrusted) is null;
 
     /// <inheritdoc cref="FileHealth.CanRead"/>
     public bool CanRead(string? database) => FindFailing(database, static file => file.CanRead) is null;
@@ -74,7 +81,7 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
             files.FirstOrDefault(file => !test(file.Value)).Key;
     }
 
-    /// <summary>Applies an event to a file's health. Only <c>RepairCoordinator</c> calls this.</summary>
+    /// <summary>Applies an event to a file's health. Only the project Repair calls this.</summary>
     public void Update(string name, Func<FileHealth, FileHealth> apply)
     {
         TaskCompletionSource changed;
@@ -90,6 +97,7 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
             _files = next == FileHealth.Good ? _files.Remove(name) : _files.SetItem(name, next);
             var isFaulty = !next.IsOutdated && !next.IsSound;
             _faulty = isFaulty ? _faulty.SetItem(name, next) : _faulty.Remove(name);
+            _doubted = next.Doubt is null ? _doubted.Remove(name) : _doubted.Add(name);
             _outdatedCount += (next.IsOutdated ? 1 : 0) - (current.IsOutdated ? 1 : 0);
             _trouble += next.Trouble - current.Trouble;
             (changed, _nextChange) = (_nextChange, runtime.NewCompletion());

@@ -24,7 +24,7 @@ internal sealed partial class VerdictProposer(
     MemberDirectory directory,
     PeerReports reports,
     ReplicaVerifier verifier,
-    Doubts doubts,
+    HealthMonitor health,
     Func<Operation, Task<WriteResult>> submit,
     NodeRuntime runtime,
     ILogger logger
@@ -63,17 +63,13 @@ internal sealed partial class VerdictProposer(
 
         _compared[name] = (result, runtime.Time.GetTickMs());
 
-        if (result.NeedsVerdict && result.HealthOf(directory.Self) >= ComparisonVerdict.Differs && VerdictOperation.IsOfClients(name))
+        if (!result.Accuses(directory.Self))
         {
-            // The repair will replace this file, so it must not become the only file that contains the result of a later write.
-            doubts.Add(name, result.Index);
+            health.Update(name, file => result.Clears(directory.Self, directory.Membership) ? file.Cleared(result.Index.Previous) : file);
         }
-
-        // Damage without a majority gets no verdict, and must not keep the writers waiting forever.
-        var mayBeWrong = result.HealthOf(directory.Self) != ComparisonVerdict.Healthy && (result.NeedsVerdict || !result.HasFindings);
-        if (!mayBeWrong)
+        else if (VerdictOperation.IsOfClients(name) && !databases.IsSettledAfter(name, result.Index.Value))
         {
-            doubts.End(name, result.Index);
+            health.Update(name, file => file.Doubted(result.Index, runtime.Time.GetTickMs()));
         }
     }
 
@@ -91,11 +87,18 @@ internal sealed partial class VerdictProposer(
             }
         }
 
-        doubts.Sweep(alarms.ContainsKey);
+        foreach (var name in health.Doubted)
+        {
+            if (health.Of(name).Doubt is var (index, _) && (alarms.ContainsKey(name) || databases.IsSettledAfter(name, index.Value)))
+            {
+                health.Update(name, file => file.Cleared(index));
+            }
+        }
+
         if (!isLeader)
         {
             // The leader may have missed that comparison, and would then never propose its verdict again.
-            verifier.Examine([.. doubts.OlderThan(VerdictWaitMs).Order(StringComparer.Ordinal)]);
+            verifier.Examine([.. health.Doubted.Where(name => runtime.Time.GetTickMs() - health.Of(name).Doubt?.AtMs >= VerdictWaitMs)]);
             return;
         }
 
@@ -123,7 +126,7 @@ internal sealed partial class VerdictProposer(
 
         var undecided = marks
             .Select(database => database.Key)
-            .Union(doubts.Names)
+            .Union(health.Doubted)
             .Union(alarms.Where(alarm => MayEnd(alarm.Key, alarm.Value)).Select(alarm => alarm.Key))
             .Union(_compared.Where(last => LacksVerdict(last.Value.Result, last.Value.AtMs)).Select(last => last.Key));
         verifier.Examine([.. undecided.Order(StringComparer.Ordinal)]);

@@ -59,6 +59,15 @@ internal sealed record VerificationResult(
     /// <summary>The result for a node, which need not be a member.</summary>
     public ComparisonVerdict HealthOf(NodeId node) => Nodes.FirstOrDefault(n => n.Node == node)?.Health ?? ComparisonVerdict.Silent;
 
+    /// <summary>Whether a node's file was found wrong, so that the verdict will replace it.</summary>
+    public bool Accuses(NodeId node) => NeedsVerdict && HealthOf(node) >= ComparisonVerdict.Differs;
+
+    /// <summary>
+    /// Whether the result ends the doubt about a node's file. Damage without a majority does that too, because it gets no verdict, and must
+    /// not keep the writers waiting forever.
+    /// </summary>
+    public bool Clears(NodeId node, Membership members) => HealthOf(node) == ComparisonVerdict.Healthy || (!NeedsVerdict && HasFindings);
+
     /// <summary>
     /// Adds the result of a later comparison of the same nodes. The worst outcome counts, and the worst result of each node.
     /// </summary>

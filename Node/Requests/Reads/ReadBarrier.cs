@@ -41,9 +41,6 @@ internal sealed class ReadBarrier(
     /// <summary>A small database arrives, or is compared, within this time. For a larger one, the client should use another node.</summary>
     private static readonly TimeSpan _copyWaitMax = TimeSpan.FromSeconds(1);
 
-    /// <summary>Returns whether this node's file of a database may be wrong, and is waiting for a comparison.</summary>
-    public Func<string, bool> IsDoubted { get; init; } = _ => false;
-
     /// <summary>Waits until a read has the given consistency. It always sees the writes that this node has acknowledged.</summary>
     /// <param name="database">The database that is read; null for all, whose health the caller must check one by one. Entries of other
     /// databases do not delay the read.</param>
@@ -119,14 +116,7 @@ internal sealed class ReadBarrier(
             : AdmitAsync(database, deadline, cancellationToken);
 
     private Failure? FindDifference(string database) =>
-        availability.HasAlarm(database) ? Alarm.RefusalOf(database)
-        : IsDoubted(database)
-            ? new(
-                FailureCode.Repairing,
-                $"This node's copy of the database \"{database}\" differs from another node's, and is waiting to be compared. Nothing "
-                    + "was done; use another node, or try again in a moment."
-            )
-        : null;
+        availability.HasAlarm(database) || !health.IsTrusted(database) ? availability.Unavailable(database) : null;
 
     private bool IsWorthWaiting(string? database) =>
         health.IsOutdated(database) || (database is not null && health.Of(database).Mark is not null && !availability.HasAlarm(database));

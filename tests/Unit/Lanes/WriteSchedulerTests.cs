@@ -57,8 +57,6 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
 
     bool ILaneHost.HasAlarm(string database) => false;
 
-    bool ILaneHost.IsDoubted(string database) => false;
-
     bool ILaneHost.HasSubscribers(string database) => database == "followed";
 
     bool IAvailability.HasAlarm(string database) => false;

@@ -130,6 +130,26 @@ public sealed class ComparisonTallyTests
         new ComparisonTally(Membership.OfVoters(Ids("ABA")), reports, kept: new(1)).IsKept.Should().BeFalse();
     }
 
+    [Theory]
+    [InlineData("aa-a", true)]
+    [InlineData("aA--", true)]
+    [InlineData("a---", false)]
+    [InlineData("a--a", false)]
+    [InlineData("a--b", false)]
+    [InlineData("a--A", false)]
+    public void Only_voters_can_end_the_doubt_about_a_file(string contents, bool isCleared)
+    {
+        // The last node is a read replica.
+        var members = Membership.OfVoters(Ids(contents).Take(3));
+        var tally = Judge(contents, members);
+        var result = new VerificationResult(new(9), default, default, Repairs: true, tally.Outcome, tally.Verdicts, [])
+        {
+            NeedsVerdict = tally.Judge("main", new(9)) is not null,
+        };
+
+        result.Clears(new(0), members).Should().Be(isCleared);
+    }
+
     private static IEnumerable<NodeId> Ids(string contents) => Enumerable.Range(0, contents.Length).Select(i => new NodeId(i));
 
     /// <summary>Each node's mark is <c>m</c> for a write, <c>r</c> for a rejected commit, or a dot for none.</summary>
