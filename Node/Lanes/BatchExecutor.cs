@@ -362,7 +362,7 @@ internal sealed class BatchExecutor(
 
         // A lock holder's commit is never cut short: it could not be executed later, and no other write shares its batch.
         var isShortened = write.Command is { Operation: null, Commit: null or { Lock: null } } && limit > urgent.Remaining + _overrunMax;
-        limit = isShortened ? new(Math.Clamp(urgent.Remaining.Ticks / 2, _overrunMax.Ticks / 2, WriteScheduler.LongWrite.Ticks)) : limit;
+        limit = isShortened ? new(Math.Clamp(urgent.Remaining.Ticks / 2, _overrunMax.Ticks / 2, WorkerPool.LongStep.Ticks)) : limit;
         var started = _time.GetTimestamp();
         WriteOutcome outcome;
         try

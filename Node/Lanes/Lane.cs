@@ -73,13 +73,7 @@ internal sealed class Lane(string name, TimeProvider time)
     /// <summary>Whether the lane may still have to answer clients for entries from before the last committed term.</summary>
     public bool OwesTerm { get; set; }
 
-    /// <summary>When to check the database for free pages; null if it has not changed since the last check.</summary>
-    public Deadline? CompactAt { get; set; }
-
-    /// <summary>
-    /// Whether the lane has been used since <see cref="CompactAt"/> was set. If not, its database releases its cache at that time.
-    /// </summary>
-    public bool IsBusy { get; set; }
+    public CompactionTimer Compaction { get; } = new(time);
 
     public BatchPacer Pacer { get; } = new(time);
 
@@ -96,7 +90,7 @@ internal sealed class Lane(string name, TimeProvider time)
     public bool IsDrained => IsFree && Backlog.Count == 0;
 
     /// <summary>Whether the lane holds no state apart from its pacer, so that it can be removed and created again.</summary>
-    public bool IsIdle => IsDrained && CandidateNode is null && CompactAt is null && !OwesTerm;
+    public bool IsIdle => IsDrained && CandidateNode is null && !Compaction.IsSet && !OwesTerm;
 
     /// <summary>Whether the lane's recent entries were so slow to apply that it might never catch up with a busy tenant.</summary>
     public bool IsCostly { get; private set; }

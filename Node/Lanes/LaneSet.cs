@@ -11,14 +11,15 @@ namespace DistDb.Node.Lanes;
 internal sealed class LaneSet
 {
     private readonly ReplicaPosition _position;
+    private readonly WorkerPool _workers;
     private readonly TimeProvider _time;
     private readonly Dictionary<string, Lane> _lanes = [];
     private readonly LogTraffic _traffic;
     private bool _hasTermChanged;
 
-    public LaneSet(ReplicaPosition position, TimeProvider time)
+    public LaneSet(ReplicaPosition position, WorkerPool workers, TimeProvider time)
     {
-        (_position, _time, _traffic) = (position, time, new(time));
+        (_position, _workers, _time, _traffic) = (position, workers, time, new(time));
         (Cluster, History) = (this[DatabaseName.Cluster], this[DatabaseName.HistoryQuery.Value]);
     }
 
@@ -66,6 +67,19 @@ internal sealed class LaneSet
     /// <summary>The lanes that a scope lists explicitly. An exclusive scope needs all other lanes as well.</summary>
     public IEnumerable<Lane> Of(EntryScope scope) =>
         scope.Others.Count == 0 ? [this[scope.Lane]] : [this[scope.Lane], .. scope.Others.Select(n => this[n])];
+
+    /// <summary>Whether no worker holds any lane of a scope.</summary>
+    public bool IsUnheld(EntryScope scope) => scope.IsExclusive ? _workers.Running.Count == 0 : Of(scope).All(lane => lane.Worker is null);
+
+    /// <summary>Whether all lanes of a scope are free and have applied all their entries.</summary>
+    public bool IsDrained(EntryScope scope) => IsUnheld(scope) && (scope.IsExclusive ? All : Of(scope)).All(lane => lane.IsDrained);
+
+    /// <summary>Whether a committed entry is next in every lane that it needs, and those lanes are free.</summary>
+    public bool IsNext(LaneEntry entry) =>
+        IsUnheld(entry.Scope)
+        && (entry.Scope.IsExclusive ? All : Of(entry.Scope)).All(lane =>
+            lane.IsFree && !(lane.Backlog.TryPeek(out var next) && next.Index != entry.Index)
+        );
 
     /// <summary>Makes a lane a candidate for a step, because its state has changed. This also ends its deferral.</summary>
     public void Touch(Lane lane)

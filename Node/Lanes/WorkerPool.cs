@@ -66,6 +66,9 @@ internal sealed class WorkerPool(int parallelMax, Action start, TimeProvider tim
     /// <summary>A step counts as short for this long, which is the time limit of a batch plus a margin.</summary>
     public static readonly TimeSpan ShortStep = TimeSpan.FromMilliseconds(15);
 
+    /// <summary>A write that runs for this long is named in errors, and may be aborted by a drop of its database.</summary>
+    public static readonly TimeSpan LongStep = TimeSpan.FromSeconds(1);
+
     /// <summary>Additional workers end after this time without a step.</summary>
     public static readonly TimeSpan IdleMax = TimeSpan.FromSeconds(10);
 
@@ -88,6 +91,10 @@ internal sealed class WorkerPool(int parallelMax, Action start, TimeProvider tim
 
     /// <summary>How long a worker's step has taken so far.</summary>
     public TimeSpan DurationOf(Worker worker) => time.GetElapsedTime(worker.BegunAt!.Value);
+
+    /// <summary>The duration of the longest running step in the lanes of a scope.</summary>
+    public TimeSpan FindLongest(EntryScope scope) =>
+        _running.Where(worker => worker.Step!.Scope is { } held && scope.Includes(held.Lane)).Select(DurationOf).DefaultIfEmpty().Max();
 
     /// <summary>Notes that a worker asks for its next step, after finishing a step or waking up.</summary>
     public void Return(Worker worker)

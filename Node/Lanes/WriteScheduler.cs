@@ -1,7 +1,6 @@
 using DistDb.Node.Cluster;
 using DistDb.Node.Cluster.Consensus;
 using DistDb.Node.Cluster.Health;
-using DistDb.Node.Cluster.Monitoring;
 using DistDb.Node.Commands;
 using DistDb.Node.Lanes.Transactions;
 using DistDb.Node.Machine;
@@ -18,20 +17,8 @@ namespace DistDb.Node.Lanes;
 /// </summary>
 internal sealed class WriteScheduler
 {
-    /// <summary>How long after a change a database is examined for free pages.</summary>
-    public static readonly TimeSpan CompactionDelay = TimeSpan.FromSeconds(2);
-
-    /// <summary>How long rows of the query history may wait: long enough for a hundred entries. A reader ends the wait.</summary>
-    public static readonly TimeSpan HistoryDelay = TimeSpan.FromMilliseconds(100);
-
-    /// <summary>A write that runs for longer than this counts as a long write.</summary>
-    public static readonly TimeSpan LongWrite = TimeSpan.FromSeconds(1);
-
     /// <summary>Bytes of entries to read from the log under the lock. Nearly always, they are in its cache.</summary>
     private const int DispatchedBytesMax = 64 << 10;
-
-    /// <summary>Time between the steps of a compaction, so that they use at most a tenth of their lane's time.</summary>
-    private static readonly TimeSpan _compactionPause = TimeSpan.FromMilliseconds(50);
 
     /// <summary>An entry that takes this long to replay could use up the time for which clients wait beyond their time limit.</summary>
     private static readonly TimeSpan _slowReplay = TimeSpan.FromMilliseconds(500);
@@ -53,15 +40,12 @@ internal sealed class WriteScheduler
     private readonly LaneSet _lanes;
     private readonly WorkerPool _workers;
     private readonly CheckpointSchedule _checkpoints;
+    private readonly HistorySchedule _history;
+    private readonly OperationChooser _operations;
     private Leadership _leadership = new(Term.Zero, null, Role.Follower, LogIndex.Zero, IsTransferring: false);
     private LogIndex _committed;
     private bool _hasContent;
     private bool _isStopping;
-
-    // The entry up to which the query history must be recorded, and when that index is next advanced.
-    private LogIndex _historyDue;
-    private Deadline _historyAt;
-    private bool _isHistoryStopped;
 
     // This leader's proposals that were discarded. Until it is known whether they were committed, the leader cannot know the content of
     // their lanes.
@@ -71,13 +55,11 @@ internal sealed class WriteScheduler
     private List<OpenEntry>? _acknowledged;
 
     // What other threads want the workers to do.
-    private ProposedMembership? _membership;
     private ReceivedSnapshot? _snapshot;
     private bool _isSnapshotVoid;
     private RepairRequest? _repair;
 
-    // Found by the last Choose: the lanes that waiting operations need, and when the first delay ends.
-    private readonly List<EntryScope> _claims = [];
+    // When the first delay ends, as found by the last Choose.
     private TimeSpan? _dueIn;
 
     /// <summary>Creates a scheduler that has no content until <see cref="Restart"/>.</summary>
@@ -106,9 +88,10 @@ internal sealed class WriteScheduler
     {
         (_queue, _pending, _position, _health, _log) = (queue, pending, position, health, log);
         (_resumptions, _checkpoints, _host, _time) = (resumptions, checkpoints, host, time);
-        _lanes = new(position, time);
         _workers = new(parallelMax, () => WorkerWanted?.Invoke(), time);
-        _historyAt = time.DeadlineAfter(TimeSpan.Zero);
+        _lanes = new(position, _workers, time);
+        _history = new(_lanes, position, time);
+        _operations = new(_lanes, _workers, queue, health, host);
         position.Waiting += OnWaiting;
         health.Changed += OnHealthChanged;
         resumptions.Ended += () =>
@@ -182,7 +165,7 @@ internal sealed class WriteScheduler
         using var held = Enter();
         if (!leadership.Leads(_leadership.Term))
         {
-            _membership = null;
+            _operations.Membership = null;
             _discarded.Clear();
             Interrupt(step => step is WriteStep.Execute);
         }
@@ -218,7 +201,7 @@ internal sealed class WriteScheduler
     public void Approved(Operation operation)
     {
         using var held = Enter();
-        FindDoomed(operation)?.Abort();
+        _operations.FindDoomed(operation)?.Abort();
     }
 
     /// <summary>Reports the log's commit index. May answer clients on the calling thread, which saves a thread switch.</summary>
@@ -268,7 +251,7 @@ internal sealed class WriteScheduler
     public void Propose(Membership membership, Membership basis)
     {
         using var held = Enter();
-        _membership = new(membership, basis);
+        _operations.Membership = new(membership, basis);
     }
 
     /// <summary>A snapshot has arrived.</summary>
@@ -318,14 +301,13 @@ internal sealed class WriteScheduler
     }
 
     /// <summary>Makes databases release their unused space soon, even if they were not changed.</summary>
-    /// <param name="isUrgent">Whether a client is waiting. If so, the usual delay after a change is skipped.</param>
+    /// <inheritdoc cref="CompactionTimer.Request" path="/param"/>
     public void Compact(IEnumerable<string> databases, bool isUrgent = false)
     {
         using var held = Enter();
         foreach (var name in databases)
         {
-            var lane = _lanes[name];
-            lane.CompactAt = (isUrgent ? null : lane.CompactAt) ?? _time.DeadlineAfter(TimeSpan.Zero);
+            _lanes[name].Compaction.Request(isUrgent);
         }
     }
 
@@ -416,7 +398,7 @@ internal sealed class WriteScheduler
             foreach (var lane in _lanes.All)
             {
                 // A compaction waits for deferred entries. Otherwise no entry could be deferred for longer than the compaction delay.
-                if (lane.Deferral?.IsDue ?? lane.CompactAt is { HasPassed: true })
+                if (lane.Deferral?.IsDue ?? lane.Compaction.IsDue)
                 {
                     _lanes.Touch(lane);
                 }
@@ -427,11 +409,7 @@ internal sealed class WriteScheduler
                 }
             }
 
-            if (_historyAt.HasPassed)
-            {
-                (_historyDue, _historyAt) = (_lanes.Dispatched, _time.DeadlineAfter(HistoryDelay));
-            }
-
+            _history.Sweep();
             _checkpoints.Sweep(_lanes.Applied, logBytes, tailBytes);
         }
 
@@ -440,37 +418,14 @@ internal sealed class WriteScheduler
     }
 
     /// <summary>The error for a write that has timed out before its execution.</summary>
-    /// <param name="write">The write.</param>
-    /// <param name="blocker">The id of the transaction or write that holds the write lock of its database, or null.</param>
     public Failure TimedOut(WriteCommand write, string? blocker)
     {
-        if (!TakesWrites(write.Lane))
-        {
-            return new(
-                FailureCode.Timeout,
-                "The leader does not accept writes to this database, because its copy is being replaced, or is waiting to be compared. "
-                    + "The write was not executed; send it again in a moment."
-            );
-        }
-
-        TimeSpan longest;
         lock (_lock)
         {
-            var scope = EntryScope.Of(write, _host.Databases);
-            longest = _workers
-                .Running.Where(w => w.Step!.Scope is { } held && scope.Includes(held.Lane))
-                .Max(w => (TimeSpan?)_workers.DurationOf(w))
-                ?? default;
+            return TakesWrites(write.Lane)
+                ? WriteTimeouts.Behind(_workers.FindLongest(EntryScope.Of(write, _host.Databases)), blocker)
+                : WriteTimeouts.OfSuspectFile;
         }
-
-        var cause =
-            longest >= LongWrite ? $"a write to this database that has run for {(long)longest.TotalSeconds} s"
-            : blocker is not null && ActivityId.IsOfTransaction(blocker) ? "another client's transaction"
-            : "earlier writes";
-        return new(
-            FailureCode.Timeout,
-            $"The write exceeded its time limit while waiting for {cause}{ActivityId.Mention(blocker)}. It was not executed; send it again."
-        );
     }
 
     /// <summary>Returns a worker's next step. Its previous step must be complete.</summary>
@@ -605,7 +560,8 @@ internal sealed class WriteScheduler
     public void Restart(LogIndex index, LogIndex known)
     {
         using var held = Enter();
-        (_hasContent, _repair, _historyDue, _committed) = (true, null, index, LogIndex.Max(_committed, index));
+        (_hasContent, _repair, _committed) = (true, null, LogIndex.Max(_committed, index));
+        _history.Restart(index);
         _position.Acknowledge(null, known);
         _lanes.Restart(index, _log.TermAt(index));
         _checkpoints.Restart(index);
@@ -623,7 +579,7 @@ internal sealed class WriteScheduler
     public void StopHistory()
     {
         using var held = Enter();
-        _isHistoryStopped = true;
+        _history.Stop();
     }
 
     /// <summary>
@@ -646,12 +602,7 @@ internal sealed class WriteScheduler
     public void Compacted(Worker worker, bool isBusy)
     {
         using var held = Enter();
-        var lane = Held(worker, worker.Step!.Scope!.Lane);
-        lane.CompactAt =
-            isBusy ? _time.DeadlineAfter(_compactionPause)
-            : lane.IsBusy ? _time.DeadlineAfter(CompactionDelay)
-            : null;
-        lane.IsBusy &= isBusy;
+        Held(worker, worker.Step!.Scope!.Lane).Compaction.EndStep(isBusy);
     }
 
     /// <summary>The first step that can begin now, or null. Sets <see cref="_dueIn"/> if there is none, and changes no lane.</summary>
@@ -698,107 +649,13 @@ internal sealed class WriteScheduler
         }
 
         _discarded.RemoveAll(entry => entry.IsRefused || (entry.Index != LogIndex.Zero && entry.Index <= _lanes.Dispatched));
-        var operation = ChooseOperation();
+        var operation = _operations.Choose(MayPropose && !IsClosing ? _leadership.Term : null);
         return StepOf(_lanes.Cluster, mayExecute: false, out _) ?? operation ?? ChooseMaintenance() ?? ChooseLane();
     }
 
-    /// <summary>The leader's next step in the cluster's lane, or null. Claims the lanes that its waiting operations need.</summary>
-    private WriteStep? ChooseOperation()
-    {
-        _claims.Clear();
-        if (!MayPropose || IsClosing)
-        {
-            return null;
-        }
-
-        var cluster = _lanes.Cluster;
-        if (cluster.Open is { } proposed)
-        {
-            _claims.Add(proposed.Scope);
-        }
-
-        if (_membership is { } proposal && cluster.Backlog.Count == 0)
-        {
-            // Raft adds a voter only while all entries are committed, which never happens by itself while several lanes write.
-            _claims.Add(EntryScope.All);
-            return cluster.IsFree && !_lanes.All.Any(IsProposing) ? new WriteStep.Configure(_leadership.Term, proposal) : null;
-        }
-
-        if (_host.IsUnformed)
-        {
-            _claims.Add(EntryScope.All);
-            return IsDrained(EntryScope.All) ? new WriteStep.Form(_leadership.Term) : null;
-        }
-
-        foreach (var write in _health.CanServe(DatabaseName.Cluster) ? _queue.PeekOperations() : [])
-        {
-            var scope = EntryScope.Of(write, _host.Databases);
-            if (IsDrained(WithoutStopped(scope, write.Operation)))
-            {
-                return new WriteStep.Execute(scope, _leadership.Term, write.Id);
-            }
-
-            // Only an operation that will succeed may abort a long write, so it gets a trial run first, without that write's lane.
-            if (FindDoomed(write.Operation) is { Step.Scope.Lane: var doomed })
-            {
-                var others = scope with { Others = [.. scope.Others.Where(name => name != doomed)] };
-                if (IsDrained(others))
-                {
-                    return new WriteStep.Execute(others, _leadership.Term, write.Id) { IsTrial = true };
-                }
-            }
-
-            // A change of the SQLite library must not make all lanes wait for a long write.
-            if (!scope.IsExclusive || _workers.Running.All(worker => _workers.DurationOf(worker) < LongWrite))
-            {
-                _claims.Add(scope);
-            }
-        }
-
-        return null;
-    }
-
-    /// <summary>
-    /// The lanes that must be drained before an operation. A lane that is stopped at an entry is never drained if all nodes have the same
-    /// bug. It is left out for a drop and for the restore of a lost database, because neither depends on the database's content.
-    /// </summary>
-    private EntryScope WithoutStopped(EntryScope scope, Operation? operation) =>
-        ((operation as DropDatabaseOperation)?.Name ?? (operation is LoadDatabaseOperation { IsOfLost: true } load ? load.Name : null))
-            is { } name
-        && _lanes.Find(name) is { IsFree: true } lane
-        && IsStopped(lane)
-            ? scope with
-            {
-                Others = [.. scope.Others.Where(other => other != name)],
-            }
-            : scope;
-
-    /// <summary>The worker whose long write uses the database that an operation drops or replaces; null if none or aborted.</summary>
-    private Worker? FindDoomed(Operation? operation) =>
-        ((operation as DropDatabaseOperation)?.Name ?? (operation is LoadDatabaseOperation { Replaces: true } load ? load.Name : null))
-            is { } name
-        && _lanes.Find(name)?.Worker is { Step: WriteStep.Execute { Operation: null } or WriteStep.Transact, IsAborted: false } worker
-        && _workers.DurationOf(worker) >= LongWrite
-            ? worker
-            : null;
-
     /// <summary>A step for the query history or for a checkpoint, or null.</summary>
-    private WriteStep? ChooseMaintenance()
-    {
-        var (recorded, dispatched) = (_lanes.Recorded, _lanes.Dispatched);
-        if (
-            recorded < dispatched
-            && !_isHistoryStopped
-            && _lanes.History.IsFree
-            && (!IsInstalling || _isStopping)
-            && (recorded < _historyDue || _isStopping || _position.IsAwaited(dispatched, _lanes.History.Name))
-        )
-        {
-            return new WriteStep.Record(recorded.Next, dispatched);
-        }
-
-        return IsClosing ? null : _checkpoints.Peek(IsFree);
-    }
+    private WriteStep? ChooseMaintenance() =>
+        (IsInstalling && !_isStopping ? null : _history.Peek(_isStopping)) ?? (IsClosing ? null : _checkpoints.Peek(IsFree));
 
     /// <summary>The step of the database that has waited longest for one, or null.</summary>
     private WriteStep? ChooseLane()
@@ -856,9 +713,9 @@ internal sealed class WriteScheduler
             return null;
         }
 
-        if (lane.CompactAt is { HasPassed: true })
+        if (lane.Compaction.IsDue)
         {
-            return new WriteStep.Compact(lane.Scope) { IsIdle = lane is { IsBusy: false, Backlog.Count: 0 } };
+            return new WriteStep.Compact(lane.Scope) { IsIdle = lane is { Compaction.IsLaneBusy: false, Backlog.Count: 0 } };
         }
 
         if (lane.Backlog.TryPeek(out var next))
@@ -884,7 +741,7 @@ internal sealed class WriteScheduler
 
         var load = lane == _lanes.Cluster ? default : _queue.LoadOf(lane.Name);
         isWaiting = load.IsReady || load.IsLockRequestNext || hasStatements;
-        if (!isWaiting || (_claims.Count > 0 && IsClaimed(lane)))
+        if (!isWaiting || _operations.IsClaimed(lane))
         {
             return null;
         }
@@ -912,7 +769,7 @@ internal sealed class WriteScheduler
     {
         // An operation is in the backlog of every lane that it needs, and only its own lane runs it, once it is first in all of them.
         // Otherwise a drop could overtake an earlier write to its database on one node, and not on another.
-        if (next.Scope.Lane != lane.Name || !IsNext(next))
+        if (next.Scope.Lane != lane.Name || !_lanes.IsNext(next))
         {
             return null;
         }
@@ -925,7 +782,7 @@ internal sealed class WriteScheduler
     {
         if (open.Stage != EntryStage.Executed)
         {
-            return IsUnheld(open.Scope) ? new WriteStep.Commit(open) : null;
+            return _lanes.IsUnheld(open.Scope) ? new WriteStep.Commit(open) : null;
         }
 
         // The entry is executed, but the log has not committed it. A new leader may put another entry in its place; keeping this one would
@@ -939,7 +796,7 @@ internal sealed class WriteScheduler
     /// <summary>Assigns a step and its lanes to a worker.</summary>
     private void Begin(Worker worker, WriteStep step)
     {
-        Invariant.Check(step.Scope is null || IsUnheld(step.Scope), "a lane has at most one worker");
+        Invariant.Check(step.Scope is null || _lanes.IsUnheld(step.Scope), "a lane has at most one worker");
         _workers.Run(worker, step);
         foreach (var held in step.Scope is null ? [] : _lanes.Of(step.Scope))
         {
@@ -965,14 +822,14 @@ internal sealed class WriteScheduler
                 break;
             case WriteStep.Transact:
                 (lane!.HasTransactionWork, lane.HasTransacted) = (false, true);
-                NoteUsed(lane);
+                lane.Compaction.NoteUsed();
                 break;
             case WriteStep.Prepare or WriteStep.Replay:
                 lane!.PostponedAt = null;
                 lane.Received = step is WriteStep.Replay && lane.Received?.Index > _lanes.Dispatched ? lane.Received : null;
                 break;
             case WriteStep.Configure:
-                _membership = null;
+                _operations.Membership = null;
                 break;
             case WriteStep.SetAside:
                 lane!.Repair = null;
@@ -1114,14 +971,8 @@ internal sealed class WriteScheduler
 
     private void NoteChanged(Lane lane)
     {
-        NoteUsed(lane);
+        lane.Compaction.NoteUsed();
         _checkpoints.NoteChanged(lane.Name);
-    }
-
-    private void NoteUsed(Lane lane)
-    {
-        lane.IsBusy = lane.CompactAt is not null;
-        lane.CompactAt ??= _time.DeadlineAfter(CompactionDelay);
     }
 
     private LaneBacklog? BacklogOf(Lane lane)
@@ -1151,28 +1002,6 @@ internal sealed class WriteScheduler
     private bool TakesWrites(string lane) => _host.HasAlarm(lane) ? _health.CanRead(lane) : _health.IsTrusted(lane);
 
     private bool IsFree(string lane) => _lanes.Find(lane)?.IsFree != false;
-
-    private bool IsClaimed(Lane lane) => _claims.Exists(claim => claim.Includes(lane.Name));
-
-    /// <summary>Whether no worker holds any lane of a scope.</summary>
-    private bool IsUnheld(EntryScope scope) =>
-        scope.IsExclusive ? _workers.Running.Count == 0 : _lanes.Of(scope).All(lane => lane.Worker is null);
-
-    /// <summary>Whether all lanes of a scope are free and have applied all their entries.</summary>
-    private bool IsDrained(EntryScope scope) =>
-        IsUnheld(scope) && (scope.IsExclusive ? _lanes.All : _lanes.Of(scope)).All(lane => lane.IsDrained);
-
-    /// <summary>Whether a committed entry is next in every lane that it needs, and those lanes are free.</summary>
-    private bool IsNext(LaneEntry entry) =>
-        IsUnheld(entry.Scope)
-        && (entry.Scope.IsExclusive ? _lanes.All : _lanes.Of(entry.Scope)).All(lane =>
-            lane.IsFree && !(lane.Backlog.TryPeek(out var next) && next.Index != entry.Index)
-        );
-
-    /// <summary>Whether a lane has an entry that is not committed, or will have one in a moment.</summary>
-    private bool IsProposing(Lane lane) =>
-        lane.Open is { Stage: EntryStage.Executed }
-        || (lane.Worker is { Step: WriteStep.Execute } worker && _workers.DurationOf(worker) < WorkerPool.ShortStep);
 
     private void Interrupt(Func<WriteStep, bool> isVoid)
     {

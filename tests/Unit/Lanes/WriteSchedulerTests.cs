@@ -241,7 +241,7 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
         Drain(_second);
         Drain(_first);
 
-        Pass(WriteScheduler.CompactionDelay);
+        Pass(CompactionTimer.Delay);
         Drain(_first);
         _time.Advance(WorkerPool.IdleMax);
 
@@ -278,7 +278,7 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
 
         create.Scope.Should().Be(EntryScope.Cluster);
         Next(_second).Should().BeOfType<WriteStep.Sleep>();
-        Pass(WriteScheduler.LongWrite);
+        Pass(WorkerPool.LongStep);
         Next(_second).Should().BeOfType<WriteStep.Execute>().Which.IsTrial.Should().BeTrue();
         _first.Interruption.IsCancellationRequested.Should().BeFalse();
         _scheduler.Approved(new DropDatabaseOperation("a", IfExists: false));
@@ -501,7 +501,7 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
 
         for (var i = 0; i < 3; i++)
         {
-            Pass(WriteScheduler.CompactionDelay);
+            Pass(CompactionTimer.Delay);
             steps.AddRange(Drain(_first));
         }
 
@@ -568,7 +568,7 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
         var entry = new OpenEntry(new("a"), received.Index, _term, []);
         _scheduler.Opened(_first, entry);
 
-        Pass(WriteScheduler.CompactionDelay);
+        Pass(CompactionTimer.Delay);
         Drain(_first).Should().NotContain(step => step.Scope == entry.Scope);
 
         _scheduler.Install(_snapshot);
