@@ -67,8 +67,8 @@ mutate transaction-outlives-restore 5 $locks/TransactionRunner.cs 'return !hasSe
 mutate transaction-time-goes-back 0 Database/Writes/TransactionSteps.cs '!transaction.IsPinned && ' '!BUG && @'
 
 # Broken rules of the write lock.
-mutate lock-holder-behind 0 $transactions/Transaction.cs 'var (granted, timeMs) = wanted.Grant!;' \
-  '@ granted = BUG ? new(databases.PositionOf(options.Database)) : granted;'
+mutate lock-holder-behind 0 $transactions/LockAcquirer.cs 'var grant = wanted.Grant!;' \
+  '@ grant = BUG ? grant with { Position = new(databases.PositionOf(database)) } : grant;'
 mutate lock-holder-ahead 0 $locks/TransactionRunner.cs 'isOvertaken: journal.IsPinned && ' '@!BUG && '
 mutate overtaken-holder-commits 5 $batches 'isOvertaken: journal.IsPinned' '@ && !BUG'
 mutate deposed-leader-grants-lock 0 $locks/LockTable.cs 'raft.LeasedIndexAsync(stopped)' \
@@ -77,7 +77,7 @@ mutate lock-not-exclusive 0 Lanes/WriteQueue.cs 'lane.LockHolder = granted;' 'if
 mutate silent-holder-keeps-lock 2 $locks/LockTable.cs 'if (held.AskedAt is { } askedAt' 'if (!BUG && held.AskedAt is { } askedAt'
 mutate hanging-node-keeps-lock 4 Host/Replica.cs '() => Disks.IsHanging' '@ && !BUG'
 mutate unknown-lock-not-released 26 $transactions/NodeLocks.cs 'return reply.Grant is null' '@ || BUG'
-mutate awaited-holder-has-no-limit 5 $transactions/Transaction.cs '_held.Lock is { IsAwaited: true }' '!BUG && @'
+mutate awaited-holder-has-no-limit 5 $transactions/Transaction.cs '_held.WriteLock is { IsAwaited: true }' '!BUG && @'
 mutate stop-does-not-drain 0 $transactions/TransactionRegistry.cs 'open => !open.IsIdle' '@ && !BUG'
 
 # Broken rules for a new leader.

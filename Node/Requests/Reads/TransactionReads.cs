@@ -7,12 +7,22 @@ using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Node.Requests.Reads;
 
+/// <summary>A read transaction, with the lease that keeps its database open.</summary>
+internal sealed record OpenSnapshot(ReadSnapshot Snapshot, DatabaseLease Lease) : IDisposable
+{
+    public void Dispose()
+    {
+        Snapshot.Dispose();
+        Lease.Dispose();
+    }
+}
+
 /// <summary>Serves interactive transactions that have not written yet, from a read snapshot on this node. Thread safe.</summary>
 internal sealed class TransactionReads(DatabaseSet databases, ReadBarrier barrier, ReadGuard guard, NodeRuntime runtime)
 {
-    /// <summary>Begins a read transaction. The caller disposes the snapshot and the lease.</summary>
+    /// <summary>Begins a read transaction. The caller disposes it.</summary>
     /// <param name="share">The client's share of the readers; see <see cref="SharedLimit.ShareOf"/>.</param>
-    public async Task<(ReadSnapshot? Snapshot, DatabaseLease? Lease, Failure? Failure)> OpenSnapshotAsync(
+    public async Task<(OpenSnapshot? Snapshot, Failure? Failure)> OpenSnapshotAsync(
         string database,
         string? share,
         Deadline deadline,
@@ -24,42 +34,41 @@ internal sealed class TransactionReads(DatabaseSet databases, ReadBarrier barrie
         {
             if (await barrier.WaitAsync(database, default, deadline, cancellationToken) is { } behind)
             {
-                return (null, null, behind);
+                return (null, behind);
             }
 
             lease = await databases.LeaseAsync(database, cancellationToken);
             if (lease is null)
             {
-                return (null, null, DatabaseSet.NoSuchDatabase(database));
+                return (null, DatabaseSet.NoSuchDatabase(database));
             }
 
             // The new connection loads the schema, which can take as long as a query.
             using var slot = await lease.Readers.EnterAsync(onlyCompiles: false, share, deadline.Remaining, cancellationToken);
             if (slot is null)
             {
-                return (null, null, lease.Readers.Busy);
+                return (null, lease.Readers.Busy);
             }
 
             if (lease.Readers.BeginSnapshot(out var failure, share) is { } snapshot)
             {
                 var kept = lease;
                 lease = null;
-                return (snapshot, kept, null);
+                return (new(snapshot, kept), null);
             }
 
-            return (null, null, failure);
+            return (null, failure);
         }
         catch (ObjectDisposedException) when (lease is { IsOver: true })
         {
             return (
-                null,
                 null,
                 new(FailureCode.Overloaded, "The database was dropped or replaced during the request. Nothing was done; try again.")
             );
         }
         catch (StorageFailedException e) when (!guard.CanServe(database) || e.IsDamage)
         {
-            return (null, null, guard.OnUnreadable(database, e) ?? guard.Unavailable(database));
+            return (null, guard.OnUnreadable(database, e) ?? guard.Unavailable(database));
         }
         finally
         {
@@ -71,8 +80,7 @@ internal sealed class TransactionReads(DatabaseSet databases, ReadBarrier barrie
     /// <param name="describes">Whether to return its parameters and columns instead of executing it.</param>
     /// <param name="memory">The memory reservation for its rows.</param>
     public async Task<ReadOutcome> ReadAsync(
-        ReadSnapshot snapshot,
-        DatabaseLease lease,
+        OpenSnapshot reading,
         Statement statement,
         bool describes,
         Caller caller,
@@ -81,6 +89,7 @@ internal sealed class TransactionReads(DatabaseSet databases, ReadBarrier barrie
         CancellationToken cancellationToken
     )
     {
+        var (snapshot, lease) = reading;
         try
         {
             if (!guard.CanServe(lease.Name))

@@ -16,30 +16,10 @@ using DistDb.Node.Raft;
 using DistDb.Node.Requests.Reads;
 using DistDb.Node.Requests.Writes;
 using DistDb.Node.Transport;
+using static DistDb.Node.Requests.Transactions.TransactionPlace;
 using static DistDb.Node.Requests.Transactions.TransactionStage;
 
 namespace DistDb.Node.Requests.Transactions;
-
-/// <summary>The stage of a <see cref="Transaction"/>. The last three stages are final.</summary>
-internal abstract record TransactionStage
-{
-    /// <summary>The transaction accepts statements.</summary>
-    public sealed record Open : TransactionStage;
-
-    /// <summary>The commit is in progress and may succeed, so only its result can change the stage.</summary>
-    public sealed record Committing : TransactionStage;
-
-    /// <param name="Index">
-    /// The entry that contains its writes. For a transaction without writes, an entry that includes everything that it has read.
-    /// </param>
-    public sealed record Committed(LogIndex Index) : TransactionStage;
-
-    /// <param name="Reason">Null if its client has rolled it back.</param>
-    public sealed record RolledBack(Failure? Reason) : TransactionStage;
-
-    /// <summary>The outcome of its commit is unknown. The commit may have taken effect, or may still do so.</summary>
-    public sealed record Unknown(Failure Reason) : TransactionStage;
-}
 
 /// <summary>
 /// An interactive transaction, on the node where its client began it (docs/adr/0061). It reads from a snapshot or runs in its database's
@@ -59,9 +39,9 @@ internal sealed class Transaction(
     WriteService writes,
     ReplicaPosition position,
     Authority authority,
-    NodeAvailability availability,
     StatementStatistics statistics,
     NodeLocks locks,
+    LockAcquirer acquirer,
     TransactionRunner runner,
     EntryClock clock
 ) : IDisposable
@@ -69,28 +49,9 @@ internal sealed class Transaction(
     /// <summary>The time limit of a commit grows by this multiple of the time that its statements have taken.</summary>
     private const int CommitTimeFactor = 3;
 
-    /// <summary>The memory for a savepoint in addition to its name.</summary>
-    private const int SavepointBytes = 32;
-
-    /// <summary>
-    /// How long this node may take to apply the entries that precede a lock grant. All writers of the database wait during that time.
-    /// </summary>
-    private static readonly TimeSpan _catchUpMax = TimeSpan.FromMilliseconds(250);
-
-    // Guards changes to the stage and the resources, as well as the memory reservation and the data that it accounts for.
-    private readonly Lock _lock = new();
+    private readonly TransactionResources _held = new(locks, owner.Limits.Memory.Open(options.Token?.Share));
     private volatile TransactionStage _stage = new Open();
-    private volatile Resources _held = new();
-
-    // Accounts for the savepoints and the journal. Both are freed when the transaction ends, because this object is kept for minutes.
-    private readonly MemoryReservation _memory = owner.Limits.Memory.Open(options.Token?.Share);
-    private long _journalBytes;
-
-    // The savepoints of a read-only transaction. Other transactions keep their savepoints in the journal.
-    private SavepointStack _savepoints = new();
-
     private LaneTransaction _work = new(options, NewJournal(id, options, owner.Runtime)) { AsOf = options.Resumes?.AsOf ?? options.AsOf };
-    private Place _place;
 
     // Why the transaction cannot write, or null. It is set if the snapshot has answered more reads than the journal can keep.
     private Failure? _writeRefusal;
@@ -101,24 +62,12 @@ internal sealed class Transaction(
 
     // The state that operators see in the list of activities.
     private readonly long _begunAt = owner.Time.GetTimestamp();
-    private volatile Progress _progress = new(
+    private volatile TransactionProgress _progress = new(
         "BEGIN",
         IsRunning: false,
         owner.Time.GetTimestamp(),
         TimeSpan.FromMilliseconds(options.Resumes is { } ticket ? Math.Max(0, clock.Read(0) - ticket.BegunAtMs) : 0)
     );
-
-    /// <summary>Where the transaction's next statement runs.</summary>
-    private enum Place
-    {
-        /// <summary>On a snapshot, unless it is a write.</summary>
-        Snapshot,
-
-        /// <summary>In the lane, once this node has caught up with the leader.</summary>
-        BeforeLane,
-
-        Lane,
-    }
 
     /// <summary>Identifies the transaction in the cluster.</summary>
     public Guid Id => id;
@@ -157,10 +106,12 @@ internal sealed class Transaction(
     internal bool IsReading => _held.Snapshot is not null;
 
     /// <summary>Whether other clients are waiting for the transaction.</summary>
-    internal bool IsAwaited => _held.Lock is { IsAwaited: true } || runner.IsAwaited(_work);
+    internal bool IsAwaited => _held.WriteLock is { IsAwaited: true } || runner.IsAwaited(_work);
 
     /// <summary>The memory that is reserved for the transaction on this node, in bytes.</summary>
-    internal long MemoryBytes => _memory.Bytes;
+    internal long MemoryBytes => _held.Memory.Bytes;
+
+    private bool CountsStatement => IsReading && !options.MayTakeLong;
 
     private TransactionJournal Journal => _work.Journal;
 
@@ -278,7 +229,7 @@ internal sealed class Transaction(
         }
 
         _begunAtMs ??= clock.Read(0) - (long)_progress.Age.TotalMilliseconds;
-        var claim = _held.Lock is { } held ? new LockClaim(held.Id, held.GrantedIn, Journal.Position) : null;
+        var claim = _held.WriteLock is { } held ? new LockClaim(held.Id, held.GrantedIn, Journal.Position) : null;
         return new(Journal.Context, _begunAtMs.Value, asOf, Journal.Position, claim);
     }
 
@@ -319,8 +270,9 @@ internal sealed class Transaction(
     /// <inheritdoc cref="TransactionLimits.FindTimeout"/>
     internal Failure? FindTimeout(Func<bool> isInTheWay)
     {
-        var (progress, now) = (_progress, owner.Time.GetTimestamp());
-        return IsCounting(progress) ? owner.Limits.FindTimeout(IsIdle, AgeAt(progress, now), Duration, isInTheWay) : null;
+        var (progress, counts) = (_progress, CountsStatement);
+        var age = progress.AgeAt(owner.Time.GetTimestamp(), counts, owner.Time);
+        return progress.IsCounting(counts) ? owner.Limits.FindTimeout(IsIdle, age, Duration, isInTheWay) : null;
     }
 
     /// <summary>
@@ -333,7 +285,7 @@ internal sealed class Transaction(
         {
             TryRollBack(Refused(refusal));
         }
-        else if (_place == Place.Lane && FindEndOfDatabase() is { } reason)
+        else if (_held.Place is InLane && FindEndOfDatabase() is { } reason)
         {
             TryRollBack(reason);
         }
@@ -381,20 +333,11 @@ internal sealed class Transaction(
         return authority.Check(options.Caller, options.Database, _work.AsOf) is { } refusal ? Lose(Refused(refusal)) : null;
     }
 
-    /// <summary>
-    /// Whether the time that is passing now counts towards the transaction's age. Statements in the lane are counted after they finish,
-    /// without their waiting time.
-    /// </summary>
-    private bool IsCounting(Progress progress) => !progress.IsRunning || (IsReading && !options.MayTakeLong);
-
-    private TimeSpan AgeAt(Progress progress, long now) =>
-        progress.Age + (IsCounting(progress) ? owner.Time.GetElapsedTime(progress.Since, now) : TimeSpan.Zero);
-
     /// <summary>Records the current statement and whether it is running, for operators and time limits. Returns the timestamp.</summary>
     private long Enter(bool isRunning, string sql)
     {
         var now = owner.Time.GetTimestamp();
-        _progress = new(sql, isRunning, now, AgeAt(_progress, now));
+        _progress = new(sql, isRunning, now, _progress.AgeAt(now, CountsStatement, owner.Time));
         if (IsOver && !isRunning)
         {
             ForgetJournal();
@@ -412,14 +355,14 @@ internal sealed class Transaction(
     {
         var deadline = owner.Time.DeadlineAfter(limit);
         var control = TransactionControl.Parse(statement.Sql);
-        if (control?.Verb == TransactionVerb.Savepoint && !TryKeep(SavepointBytes + control.Name.Length))
+        if (control?.Verb == TransactionVerb.Savepoint && !_held.TryKeepSavepoint(control.Name))
         {
             return new(null, MemoryBudget.Exhausted);
         }
 
         if (control is not null && options.Mode == TransactionMode.ReadOnly)
         {
-            return ApplySavepoint(control) is { } unknown ? new(null, SqliteErrors.Rejected(unknown)) : new(new(0, 0, null), null);
+            return _held.ApplySavepoint(control) is { } unknown ? new(null, SqliteErrors.Rejected(unknown)) : new(new(0, 0, null), null);
         }
 
         if (await WaitForCommitsAsync(statement, deadline, cancellationToken) is { } behind)
@@ -429,12 +372,12 @@ internal sealed class Transaction(
 
         // A client that creates a savepoint is about to write.
         var outcome =
-            _place != Place.Snapshot || options.BeginsInLane || control is not null || IsFirstWrite(statement)
+            _held.Place is not OnSnapshot || options.BeginsInLane || control is not null || IsFirstWrite(statement)
                 ? await ExecuteInLaneAsync(new(statement, deadline), cancellationToken)
                 : await ExecuteOnSnapshotAsync(statement, memory, deadline, cancellationToken);
 
         // Memory for rows from a snapshot was already reserved while they were read.
-        return _place == Place.Snapshot || memory.TryGrow(RowCollector.BytesOf(outcome.Result?.Rows))
+        return _held.Place is OnSnapshot || memory.TryGrow(RowCollector.BytesOf(outcome.Result?.Rows))
             ? outcome
             : new(null, Lose(MemoryBudget.ExhaustedInTransaction), IsOver: true);
     }
@@ -456,18 +399,10 @@ internal sealed class Transaction(
     /// Whether the transaction begins with a write. That needs no snapshot, so it does not depend on other clients' reads.
     /// </summary>
     private bool IsFirstWrite(Statement statement) =>
-        _place == Place.Snapshot
+        _held.Place is OnSnapshot
         && !IsReading
         && options is { Mode: not TransactionMode.ReadOnly, Role: >= TokenRole.Write }
         && WriteSyntax.IsWrite(statement.Sql);
-
-    private string? ApplySavepoint(TransactionControl control)
-    {
-        lock (_lock)
-        {
-            return IsOver ? null : _savepoints.Apply(control, out _);
-        }
-    }
 
     private async Task<StepOutcome> ExecuteOnSnapshotAsync(
         Statement statement,
@@ -528,7 +463,7 @@ internal sealed class Transaction(
 
         Enter(isRunning: false, _progress.Sql);
         var deadline = owner.Time.DeadlineAfter(limit);
-        if (_place != Place.Snapshot && !IsOver)
+        if (_held.Place is not OnSnapshot && !IsOver)
         {
             var outcome = await EndIfThrownAsync(ExecuteInLaneAsync(new(statement, deadline) { Describes = true }, cancellationToken));
             return outcome.Failure is { } failure
@@ -599,30 +534,23 @@ internal sealed class Transaction(
     private bool Move(TransactionStage from, TransactionStage to)
     {
         Invariant.Check((from, to) is (Open, Committing or RolledBack) or (Committing, not Committing), "a transaction skips no stage");
-        Resources held;
-        var work = _work;
-        lock (_lock)
+        var (stage, work) = (_stage, _work);
+        if (stage != from || !ReferenceEquals(Interlocked.CompareExchange(ref _stage, to, stage), stage))
         {
-            if (_stage != from)
-            {
-                Invariant.Check(from is Open, "only the result of a commit ends it");
-                return false;
-            }
+            Invariant.Check(from is Open, "only the result of a commit ends it");
+            return false;
+        }
 
-            _stage = to;
-            if (!IsOver)
-            {
-                return true;
-            }
-
-            (held, _held, _savepoints, _progress) = (_held, new(), new(), _progress with { Sql = "" });
-            _memory.Dispose();
+        if (to is Open or Committing)
+        {
+            return true;
         }
 
         // After a commit, the log entry undoes the tentative statements.
         var isInLog = to is Committed && work.Journal.HasWritten;
-        runner.End(work, undoes: _place == Place.Lane && !isInLog);
-        Release(held, isInLog);
+        _progress = _progress with { Sql = "" };
+        runner.End(work, undoes: _held.Place is InLane && !isInLog);
+        _held.Close(isInLog);
         owner.Forget(this);
         if (!_progress.IsRunning)
         {
@@ -636,29 +564,6 @@ internal sealed class Transaction(
     /// <summary>Frees the journal, because an ended transaction is kept for minutes. A lane may still use the old one.</summary>
     private void ForgetJournal() => _work = new(options, new(Journal.Context)) { AsOf = _work.AsOf };
 
-    /// <summary>
-    /// Changes the transaction's resources. Returns false if another thread has ended the transaction and already released them.
-    /// </summary>
-    private bool TryHold(Func<Resources, Resources> change)
-    {
-        lock (_lock)
-        {
-            _held = IsOver ? _held : change(_held);
-            return !IsOver;
-        }
-    }
-
-    /// <param name="isInLog">Whether the transaction's commit has already returned the write lock to the leader.</param>
-    private void Release(Resources held, bool isInLog = false)
-    {
-        held.Snapshot?.Snapshot.Dispose();
-        held.Snapshot?.Lease.Dispose();
-        if (held.Lock is not null)
-        {
-            locks.Release(held.Lock, isInLog);
-        }
-    }
-
     /// <summary>Sends the journal to the leader.</summary>
     private async Task<WriteResult> ReplicateAsync(string? key, TimeSpan limit, CancellationToken cancellationToken)
     {
@@ -668,7 +573,7 @@ internal sealed class Transaction(
             Database = options.Database,
             IsTransaction = true,
             Interactive = new(Journal.Context.Transaction),
-            Commit = Journal.ToCommit() with { Lock = _held.Lock?.Id },
+            Commit = Journal.ToCommit() with { Lock = _held.WriteLock?.Id },
             IdempotencyKey = key,
             Caller = options.Caller,
             AsOf = _work.AsOf,
@@ -707,30 +612,15 @@ internal sealed class Transaction(
             ? null
             : await CatchUpAsync(owner.Time.DeadlineAfter(limit), cancellationToken)
                 ?? Refusal()
-                ?? TransactionRunner.FindLoss(databases, options.Database, Journal, IsOvertaken(Journal.Position));
+                ?? TransactionRunner.FindLoss(
+                    databases,
+                    options.Database,
+                    Journal,
+                    databases.PositionOf(options.Database) > Journal.Position
+                );
         return failure is null ? new WriteResult.Done(position.AppliedOf(options.Database), []) : new WriteResult.NotDone(failure);
 
         Failure? Refusal() => authority.CheckWriter(options.Caller, options.Database, _work.AsOf) ?? FindEndOfDatabase();
-    }
-
-    /// <summary>Reserves memory until the transaction ends. Returns false if not enough is available.</summary>
-    private bool TryKeep(long bytes)
-    {
-        lock (_lock)
-        {
-            return IsOver || _memory.TryGrow(bytes);
-        }
-    }
-
-    /// <summary>Sets the memory that is reserved for the journal. False if there is not enough.</summary>
-    private bool TryKeepJournal(long bytes)
-    {
-        lock (_lock)
-        {
-            var isKept = IsOver || _memory.TryResize(_memory.Bytes - _journalBytes + bytes);
-            _journalBytes = isKept ? bytes : _journalBytes;
-            return isKept;
-        }
     }
 
     /// <summary>Records a snapshot read in the journal, because its result must still be the same when the transaction writes.</summary>
@@ -749,7 +639,7 @@ internal sealed class Transaction(
         var bytes = Journal.Bytes + WriteSize.Of([statement]);
         _writeRefusal =
             Journal.Steps.Count >= owner.Limits.StatementsMax || bytes > owner.Limits.BytesMax ? TooManyReads
-            : !TryKeepJournal(bytes) ? MemoryBudget.ExhaustedInTransaction
+            : !_held.TryKeepJournal(bytes) ? MemoryBudget.ExhaustedInTransaction
             : null;
         if (_writeRefusal is null)
         {
@@ -758,7 +648,7 @@ internal sealed class Transaction(
         else
         {
             ForgetJournal();
-            TryKeepJournal(0);
+            _held.TryKeepJournal(0);
         }
 
         return outcome;
@@ -777,16 +667,7 @@ internal sealed class Transaction(
         var started = owner.Time.GetTimestamp();
         try
         {
-            return await snapshots.ReadAsync(
-                reading.Snapshot,
-                reading.Lease,
-                statement,
-                describes,
-                options.Caller,
-                memory,
-                deadline,
-                cancellationToken
-            );
+            return await snapshots.ReadAsync(reading, statement, describes, options.Caller, memory, deadline, cancellationToken);
         }
         finally
         {
@@ -797,17 +678,13 @@ internal sealed class Transaction(
     private async Task<Failure?> OpenSnapshotAsync(Deadline deadline, CancellationToken cancellationToken)
     {
         Bind();
-        var (snapshot, lease, refusal) = await snapshots.OpenSnapshotAsync(options.Database, _memory.Share, deadline, cancellationToken);
+        var (opened, refusal) = await snapshots.OpenSnapshotAsync(options.Database, _held.Memory.Share, deadline, cancellationToken);
         if (refusal is not null)
         {
             return Lose(refusal);
         }
 
-        var opened = new OpenSnapshot(snapshot!, lease!);
-        if (!TryHold(held => held with { Snapshot = opened }))
-        {
-            Release(new() { Snapshot = opened });
-        }
+        _held.MoveTo(new OnSnapshot(opened));
 
         // A resumed transaction has seen earlier content, and a restore must be noticed before the position moves past it.
         if (TransactionRunner.FindLoss(databases, options.Database, Journal, isOvertaken: false) is { } lost)
@@ -816,7 +693,7 @@ internal sealed class Transaction(
         }
 
         // A time from a ticket belongs to the ticket's position, and must advance if the database was written since.
-        Journal.Position = Journal.Context.TimeMs != 0 ? Journal.Position : snapshot!.Index;
+        Journal.Position = Journal.Context.TimeMs != 0 ? Journal.Position : opened!.Snapshot.Index;
         if (IsOver || Authorize() is not null)
         {
             return Loss ?? Ended;
@@ -842,7 +719,11 @@ internal sealed class Transaction(
             return _writeRefusal == TooManyReads ? new(null, _writeRefusal) : Over(_writeRefusal);
         }
 
-        LeaveSnapshot();
+        if (_held.Place is OnSnapshot)
+        {
+            _held.MoveTo(new BeforeLane());
+        }
+
         var shape = new StatementShape(request.Statement.Sql);
         var needsLock =
             options.LockTime == LockTime.AtBeginning
@@ -850,15 +731,15 @@ internal sealed class Transaction(
             || _work.IsLong;
         var failure =
             needsLock && !Journal.IsPinned ? await AcquireAsync(request.Deadline, cancellationToken)
-            : _place != Place.Lane && !Journal.IsPinned ? await BeginWithoutLockAsync(request.Deadline, cancellationToken)
+            : _held.Place is not InLane && !Journal.IsPinned ? await BeginWithoutLockAsync(request.Deadline, cancellationToken)
             : null;
         if (failure is not null)
         {
             return Over(failure);
         }
 
-        (_place, request) = (Place.Lane, request with { Via = Via });
-        var outcome = await RunInLaneAsync(request, cancellationToken);
+        EnterLane();
+        var outcome = await RunInLaneAsync(request with { Via = Via }, cancellationToken);
         if (outcome.IsOver)
         {
             return Over(runner.NoteConflict(_work, outcome.Failure!));
@@ -866,18 +747,16 @@ internal sealed class Transaction(
 
         // The statement cannot be undone on its own. Besides, transactions that kept their memory could all end up waiting for each other's
         // memory.
-        return !TryKeepJournal(Journal.Bytes) ? Over(MemoryBudget.ExhaustedInTransaction)
+        return !_held.TryKeepJournal(Journal.Bytes) ? Over(MemoryBudget.ExhaustedInTransaction)
             : IsOver ? Over(Ended)
             : outcome;
     }
 
-    private void LeaveSnapshot()
+    private void EnterLane()
     {
-        var left = _held.Snapshot;
-        _place = _place == Place.Snapshot ? Place.BeforeLane : _place;
-        if (left is not null && TryHold(held => held with { Snapshot = null }))
+        if (_held.Place is not InLane)
         {
-            Release(new() { Snapshot = left });
+            _held.MoveTo(new InLane());
         }
     }
 
@@ -885,7 +764,7 @@ internal sealed class Transaction(
     {
         var (work, spent) = (_work, _work.Spent);
         var outcome = IsOver ? new(null, Ended, IsOver: true) : await runner.RunAsync(work, request).WaitAsync(cancellationToken);
-        if (_held.Lock is { } held)
+        if (_held.WriteLock is { } held)
         {
             locks.NoteActive(held);
         }
@@ -911,8 +790,6 @@ internal sealed class Transaction(
     private ValueTask<Failure?> CatchUpAsync(Deadline deadline, CancellationToken cancellationToken) =>
         barrier.WaitAsync(options.Database, Consistency with { IsStrong = true }, deadline, cancellationToken);
 
-    private bool IsOvertaken(long index) => databases.PositionOf(options.Database) > index;
-
     /// <summary>Waits for the write lock and for the content that it was granted on, and pins the journal to that content.</summary>
     /// <returns>Null, or why the transaction cannot continue.</returns>
     private async Task<Failure?> AcquireAsync(Deadline deadline, CancellationToken cancellationToken)
@@ -922,60 +799,9 @@ internal sealed class Transaction(
             return TokenRoles.Refusal("Writing", TokenRole.Write, options.Role);
         }
 
-        // A client that has seen nothing yet can switch to another node, so leave it time to do that.
-        var (claim, isNew) = (options.Resumes?.Claim, Journal.Steps.Count == 0);
-        var behindUntil = isNew ? owner.Time.DeadlineAfter(deadline.Remaining / 2) : deadline;
-        while (true)
-        {
-            var wanted = locks.Request(id, new(options.Database, options.Caller, _work.AsOf, claim), deadline);
-            if (await AwaitAnswerAsync(wanted, cancellationToken) is { } refusal)
-            {
-                return refusal;
-            }
-
-            // A claim cannot be repeated, so a claiming transaction keeps the lock while this node catches up.
-            var (granted, timeMs) = wanted.Grant!;
-            var holdsUntil = claim is null ? behindUntil.Earlier(owner.Time.DeadlineAfter(_catchUpMax)) : behindUntil;
-            if (await ReachAsync(granted, holdsUntil, cancellationToken) && (claim is not null || !IsOvertaken(granted.Value)))
-            {
-                return Pin(granted.Value, claim is null ? timeMs : null);
-            }
-
-            TryHold(held => held with { Lock = null });
-            locks.Release(wanted);
-            if (claim is not null || !await ReachAsync(granted, behindUntil, cancellationToken))
-            {
-                return availability.IsStopping ? NodeAvailability.Stopping : Behind;
-            }
-        }
-    }
-
-    /// <summary>Waits for the answer to a lock request, and adds the lock to the transaction's resources.</summary>
-    /// <returns>Null, or why the lock was not granted.</returns>
-    private async Task<Failure?> AwaitAnswerAsync(WriteLock wanted, CancellationToken cancellationToken)
-    {
-        if (!TryHold(held => held with { Lock = wanted }))
-        {
-            locks.Release(wanted);
-        }
-
-        var refusal = await wanted.Answer.Task.WaitAsync(cancellationToken);
-        return IsOver ? Loss ?? Ended : refusal;
-    }
-
-    /// <summary>Waits until this node has applied an entry of the database. False if the deadline comes first.</summary>
-    private async ValueTask<bool> ReachAsync(LogIndex index, Deadline deadline, CancellationToken cancellationToken)
-    {
-        while (position.AppliedOf(options.Database) < index && !deadline.HasPassed && !IsOver)
-        {
-            var behind = await barrier.WaitAsync(options.Database, new(IsStrong: false, index), deadline, cancellationToken);
-            if (behind is { Code: not FailureCode.Timeout })
-            {
-                return false;
-            }
-        }
-
-        return position.AppliedOf(options.Database) >= index;
+        var target = new LockTarget(options.Database, options.Caller, _work.AsOf, options.Resumes?.Claim);
+        var (grant, failure) = await acquirer.AcquireAsync(id, target, _held, isNew: Journal.Steps.Count == 0, deadline, cancellationToken);
+        return IsOver ? Loss ?? Ended : failure ?? Pin(grant!.Position.Value, target.Claim is null ? grant.TimeMs : null);
     }
 
     /// <param name="granted">The entry of the grant.</param>
@@ -1000,18 +826,15 @@ internal sealed class Transaction(
 
         Bind();
         Journal.Pin(granted);
-        _place = options.BeginsInLane ? Place.Lane : _place;
+        if (options.BeginsInLane)
+        {
+            EnterLane();
+        }
+
         return null;
     }
 
     private StepOutcome Over(Failure failure) => new(null, Lose(failure), IsOver: true);
-
-    private static Failure Behind { get; } =
-        new(
-            FailureCode.NotReady,
-            "This node is too far behind the leader to use the write lock; it may be applying a long write. The transaction was rolled "
-                + "back; run it again on another node, or later."
-        );
 
     private static Failure Ended { get; } = new(FailureCode.NoSuchTransaction, "The transaction has ended.");
 
@@ -1026,21 +849,4 @@ internal sealed class Transaction(
             FailureCode.TooLarge,
             "The transaction has executed too many reads to write now. This statement was not executed; begin it as immediate."
         );
-
-    private sealed record OpenSnapshot(ReadSnapshot Snapshot, DatabaseLease Lease);
-
-    /// <summary>The resources that the transaction must release when it ends.</summary>
-    private sealed record Resources
-    {
-        public OpenSnapshot? Snapshot { get; init; }
-
-        /// <summary>The write lock that the transaction holds or is waiting for, or null.</summary>
-        public WriteLock? Lock { get; init; }
-    }
-
-    /// <summary>
-    /// The transaction's current or last statement, whether the statement is running, when that state began, and the transaction's age at
-    /// that time.
-    /// </summary>
-    private sealed record Progress(string Sql, bool IsRunning, long Since, TimeSpan Age);
 }

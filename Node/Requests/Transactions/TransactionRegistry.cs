@@ -39,6 +39,7 @@ internal sealed class TransactionRegistry(
     private static readonly TimeSpan _electionMax = TimeSpan.FromSeconds(2);
 
     private readonly ConcurrentDictionary<Guid, Transaction> _transactions = [];
+    private readonly LockAcquirer _acquirer = new(locks, databases, position, barrier, availability, runtime.Time);
     private readonly SharedLimit _limit = new(limits.CountMax);
     private volatile bool _isClosed;
     private Deadline? _drainDeadline;
@@ -94,9 +95,9 @@ internal sealed class TransactionRegistry(
             writes,
             position,
             authority,
-            availability,
             statistics,
             locks,
+            _acquirer,
             runner,
             clock
         );
