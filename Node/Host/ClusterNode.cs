@@ -67,8 +67,13 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         var (runtime, time) = (_runtime = options.Runtime, options.Runtime.Time);
         var replica = _replica = new(folder, cluster, options, databaseOptions, archive, transport, instruments, logger);
         _loops = new(replica, transport, options.TransferTimeout, runtime, lifetime, logger);
-        var (databases, health, availability) = (replica.Databases, replica.Health, replica.Availability);
-        var (raft, pending, applied, scheduler) = (replica.Raft, replica.Pending, replica.Applied, replica.Scheduler);
+        var (databases, health, availability) = (replica.Storage.Databases, replica.Cluster.Health, replica.Cluster.Availability);
+        var (raft, pending, applied, scheduler) = (
+            replica.Cluster.Raft,
+            replica.Lanes.Pending,
+            replica.Cluster.Applied,
+            replica.Lanes.Scheduler
+        );
         var (meter, statements) = (new RequestMeter(instruments, time), new StatementStatistics(time, logger));
 
         // Writes
@@ -85,12 +90,12 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             recorder,
             logger
         );
-        var (outbox, stopping) = (replica.Outbox, replica.State.Stopping);
-        var copies = new TentativeCopies(folder.TransferPath, outbox, databases, replica.Pinner, Position, runtime, logger, stopping);
+        var (outbox, stopping) = (replica.Storage.Outbox, replica.Cluster.State.Stopping);
+        var copies = new TentativeCopies(folder.TransferPath, outbox, databases, replica.Lanes.Pinner, Position, runtime, logger, stopping);
         Offline = new(outbox, copies, databases, raft, applied, Authority, availability, Barrier, Writes, options, logger, stopping);
 
         // Reads
-        var guard = new ReadGuard(databases, replica.Repair, health, replica.Damage, Offline.Copies, availability);
+        var guard = new ReadGuard(databases, replica.Repair.Coordinator, health, replica.Repair.Damage, Offline.Copies, availability);
         _runningReads = new(Id, statements, runtime);
         Databases = new(databases, applied, availability, folder.TransferPath);
         _statistics = new(options.Maintenance.AnalyzeInterval, options.RequestTimeout, databases, raft, applied, Writes, runtime, logger);
@@ -112,18 +117,18 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             Authority,
             availability,
             statements,
-            replica.Locks,
-            replica.Runner,
-            replica.Clock,
-            replica.Verifier.Suspect,
+            replica.Lanes.Locks,
+            replica.Execution.Runner,
+            replica.Lanes.Clock,
+            replica.Repair.Verifier.Suspect,
             runtime
         );
-        replica.Locks.Lost += Transactions.OnLockLost;
+        replica.Lanes.Locks.Lost += Transactions.OnLockLost;
         // Administration and maintenance
-        _catchUp = new(Timeouts, Barrier, raft, scheduler, replica.Directory, health, availability, logger);
+        _catchUp = new(Timeouts, Barrier, raft, scheduler, replica.Storage.Directory, health, availability, logger);
         Tokens = new(time, cluster, applied, _catchUp, Writes, raft, health, availability, logger);
-        Verifications = new(replica.Log.LogId, databases, replica.Directory, health, replica.Verifier, availability);
-        var trial = new SqliteTrial(folder, databases, replica.Pinner, runtime);
+        Verifications = new(replica.Storage.Log.LogId, databases, replica.Storage.Directory, health, replica.Repair.Verifier, availability);
+        var trial = new SqliteTrial(folder, databases, replica.Lanes.Pinner, runtime);
         _sqlite = new(
             options.SqliteLibraries,
             databases,
@@ -131,13 +136,13 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             raft,
             Writes,
             health,
-            replica.Holdings.MayBeAtPeer,
-            replica.Directory,
+            replica.Repair.Holdings.MayBeAtPeer,
+            replica.Storage.Directory,
             time,
             logger
         );
         databases.LibraryChanged += _sqlite.Changed;
-        _protocol = new(raft, applied, Writes, replica.Directory, time, logger);
+        _protocol = new(raft, applied, Writes, replica.Storage.Directory, time, logger);
         _masterRole = new(Id, options.Maintenance, raft, applied, Writes, logger);
         _changeExpiry = new(
             options.Writes.ChangesAgeMax,
@@ -145,7 +150,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             databases,
             Changes,
             Writes,
-            replica.Clock,
+            replica.Lanes.Clock,
             runtime,
             logger
         );
@@ -156,10 +161,10 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             raft,
             scheduler,
             Position,
-            replica.Receiver,
-            replica.Requests,
+            replica.Repair.Receiver,
+            replica.Repair.Requests,
             _catchUp,
-            replica.Disks,
+            replica.Cluster.Disks,
             health
         );
         _trips = new(raft, replica.Staleness.ReadIndexAsync, time);
@@ -168,22 +173,40 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             raft,
             applied,
             health,
-            replica.RepairReporter,
-            replica.Reports,
-            replica.Preference,
-            replica.Holdings,
+            replica.Repair.Reporter,
+            replica.Cluster.Reports,
+            replica.Cluster.Preference,
+            replica.Repair.Holdings,
             progress,
             _trips,
             availability
         );
-        _readinessLog = new(Readiness, databases, raft, scheduler, Position, replica.Receiver, time, logger);
-        Activity = new(_runningReads, pending, Transactions, replica.Writes, statements);
+        _readinessLog = new(Readiness, databases, raft, scheduler, Position, replica.Repair.Receiver, time, logger);
+        Activity = new(_runningReads, pending, Transactions, replica.Execution.Writes, statements);
         Monitor = new NodeMonitor(replica, Readiness, meter, options, transport);
 
         // Whole databases
         TransferFolder = new(folder, logger);
-        var sources = new SourceConfirmation(databases, replica.Directory, replica.Copies, replica.Verifier, availability);
-        Backups = new(Timeouts, databases, replica.Pinner, Barrier, applied, Authority, availability, health, sources, Timelines, runtime)
+        var sources = new SourceConfirmation(
+            databases,
+            replica.Storage.Directory,
+            replica.Storage.Copies,
+            replica.Repair.Verifier,
+            availability
+        );
+        Backups = new(
+            Timeouts,
+            databases,
+            replica.Lanes.Pinner,
+            Barrier,
+            applied,
+            Authority,
+            availability,
+            health,
+            sources,
+            Timelines,
+            runtime
+        )
         {
             IsCatchingUp = () => Readiness.IsCatchingUp,
         };
@@ -195,7 +218,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             Writes,
             _sqlite,
             availability,
-            replica.Holdings.MayBeAtPeer,
+            replica.Repair.Holdings.MayBeAtPeer,
             runtime,
             logger
         );
@@ -205,7 +228,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             databases,
             applied,
             Authority,
-            replica.Pinner,
+            replica.Lanes.Pinner,
             Barrier,
             Writes,
             Transactions,
@@ -219,20 +242,20 @@ internal sealed class ClusterNode : IHostedService, IDisposable
 
     public Replica Replica => _replica;
 
-    public ClusterTopology Topology => _replica.Topology;
+    public ClusterTopology Topology => _replica.Cluster.Topology;
 
-    public RequestTimeouts Timeouts => _replica.Timeouts;
+    public RequestTimeouts Timeouts => _replica.Cluster.Timeouts;
 
     public NodeFolder Folder { get; }
 
     /// <inheritdoc cref="AgreedTime"/>
-    public TimeProvider AgreedTime => new AgreedTime(_replica.Clock);
+    public TimeProvider AgreedTime => new AgreedTime(_replica.Lanes.Clock);
 
     public LocalDatabases Databases { get; }
 
-    public ReplicaPosition Position => _replica.Position;
+    public ReplicaPosition Position => _replica.Storage.Position;
 
-    public Authority Authority => _replica.Authority;
+    public Authority Authority => _replica.Cluster.Authority;
 
     public TimelineGuard Timelines => _replica.Timelines;
 
@@ -240,10 +263,10 @@ internal sealed class ClusterNode : IHostedService, IDisposable
     public bool IsCheckingArchive => _replica.Archiver?.IsChecking == true;
 
     /// <inheritdoc cref="RepairCoordinator.KeptIndexOf"/>
-    public Func<string, long> KeptIndexOf => _replica.Repair.KeptIndexOf;
+    public Func<string, long> KeptIndexOf => _replica.Repair.Coordinator.KeptIndexOf;
 
     /// <summary>The entry that has last reset the log's time; 0 if there is none.</summary>
-    public long TimeResetIndex => _replica.Databases.Time.Current.ResetIndex;
+    public long TimeResetIndex => _replica.Storage.Databases.Time.Current.ResetIndex;
 
     public ReadBarrier Barrier => _replica.Barrier;
 
@@ -261,7 +284,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
 
     public TokenDirectory Tokens { get; }
 
-    public MemberChanges Members => _replica.Members;
+    public MemberChanges Members => _replica.Members.Changes;
 
     public OperatorVerifications Verifications { get; }
 
@@ -285,20 +308,20 @@ internal sealed class ClusterNode : IHostedService, IDisposable
     public Task? Execution { get; private set; }
 
     /// <inheritdoc cref="NodeState.HasFailed"/>
-    public bool HasFailed => _replica.State.HasFailed;
+    public bool HasFailed => _replica.Cluster.State.HasFailed;
 
     /// <inheritdoc cref="LogArchiving.ArchiveAsync"/>
     public Task ArchiveAsync(LogIndex index, CancellationToken cancellationToken) =>
         _replica.Archiver?.ArchiveAsync(index, cancellationToken) ?? Task.CompletedTask;
 
     /// <inheritdoc cref="NodeState.BeginDrain"/>
-    public void BeginDrain() => _replica.State.BeginDrain();
+    public void BeginDrain() => _replica.Cluster.State.BeginDrain();
 
     /// <inheritdoc cref="ReplicaLoops.DrainAsync"/>
     public Task DrainAsync() => Execution is { IsCompleted: false } ? _loops.DrainAsync() : Task.CompletedTask;
 
     /// <inheritdoc cref="NodeState.Stop"/>
-    public void StopRequests() => _replica.State.Stop();
+    public void StopRequests() => _replica.Cluster.State.Stop();
 
     /// <summary>Starts the loops. Call it once.</summary>
     public Task StartAsync(CancellationToken cancellationToken)
@@ -336,14 +359,16 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         _catchUp.Sweep();
         _trips.Sweep();
         Tokens.Sweep();
-        Offline.Sweep(Readiness.IsUpToDate, database => _replica.Health.CanServe(database) && !_replica.Disks.Room.IsStalled);
+        Offline.Sweep(Readiness.IsUpToDate, database =>
+            _replica.Cluster.Health.CanServe(database) && !_replica.Cluster.Disks.Room.IsStalled
+        );
         Loader.Sweep(Readiness.IsUpToDate && Topology.Master == Id);
         _protocol.Sweep(Readiness.IsReady);
         _sqlite.Sweep(Readiness.IsReady);
         _masterRole.Sweep(Readiness.IsReady);
         _statistics.Sweep(Readiness.IsReady);
-        _changeExpiry.Sweep(Readiness.IsReady && _replica.Raft.Leadership.IsLeader);
-        if (!_replica.State.IsDraining)
+        _changeExpiry.Sweep(Readiness.IsReady && _replica.Cluster.Raft.Leadership.IsLeader);
+        if (!_replica.Cluster.State.IsDraining)
         {
             _readinessLog.Sweep();
         }

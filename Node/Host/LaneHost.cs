@@ -3,13 +3,15 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Lanes;
 using DistDb.Node.Raft;
-using DistDb.Node.Repair.Integrity;
 
 namespace DistDb.Node.Host;
 
 /// <summary>Reads entries and cluster state for the <see cref="WriteScheduler"/>, which knows nothing of files or formats.</summary>
-internal sealed class LaneHost(DatabaseSet databases, AppliedState applied, LocalComparisons comparisons) : ILaneHost
+internal sealed class LaneHost(DatabaseSet databases, AppliedState applied) : ILaneHost
 {
+    /// <summary>Raised under the scheduler's lock when a comparison is committed, before any lane has passed its entry.</summary>
+    public event Action<LogIndex, CompareOperation>? Comparing;
+
     public bool IsUnformed => !applied.IsFormed;
 
     public IReadOnlySet<string> Databases => databases.Names;
@@ -30,7 +32,7 @@ internal sealed class LaneHost(DatabaseSet databases, AppliedState applied, Loca
         applied.Anticipate(entry.Index, batch);
         if (batch.Writes is [{ Command.Operation: CompareOperation compare }])
         {
-            comparisons.Begin(entry.Index, compare);
+            Comparing?.Invoke(entry.Index, compare);
         }
 
         return batch.Writes is [{ Command: { Operation: CreateTokenOperation or RevokeTokenOperation, Id: var id } }] ? id : null;

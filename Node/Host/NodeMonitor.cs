@@ -19,60 +19,63 @@ internal sealed class NodeMonitor(
     public NodeView View =>
         new()
         {
-            Role = replica.Raft.Leadership.Role,
-            Term = replica.Raft.Leadership.Term,
-            CommitIndex = replica.Raft.CommitIndex,
-            AppliedIndex = replica.Position.Applied,
-            ReachedIndex = replica.Scheduler.Reached,
-            TokensIndex = replica.Applied.Rules.Index,
-            FirstLogIndex = replica.Log.BaseIndex.Next,
-            LastLogIndex = replica.Log.LastIndex,
-            Staleness = replica.Staleness.Measure(replica.Scheduler.Reached),
-            SnapshotProgress = replica.Receiver.Progress is { } snapshot ? (snapshot.Arrived, snapshot.Total) : null,
-            IsMember = replica.Availability.IsMember,
+            Role = replica.Cluster.Raft.Leadership.Role,
+            Term = replica.Cluster.Raft.Leadership.Term,
+            CommitIndex = replica.Cluster.Raft.CommitIndex,
+            AppliedIndex = replica.Storage.Position.Applied,
+            ReachedIndex = replica.Lanes.Scheduler.Reached,
+            TokensIndex = replica.Cluster.Applied.Rules.Index,
+            FirstLogIndex = replica.Storage.Log.BaseIndex.Next,
+            LastLogIndex = replica.Storage.Log.LastIndex,
+            Staleness = replica.Staleness.Measure(replica.Lanes.Scheduler.Reached),
+            SnapshotProgress = replica.Repair.Receiver.Progress is { } snapshot ? (snapshot.Arrived, snapshot.Total) : null,
+            IsMember = replica.Cluster.Availability.IsMember,
             IsReady = readiness.IsReady,
             AwaitsRestore = readiness.AwaitsRestore,
-            Wait = replica.Availability.Wait,
-            Verification = replica.Verifier.Last,
-            VerificationProgress = replica.Verifier.Progress,
-            Repair = replica.RepairReporter.View,
-            Alarms = replica.Applied.Rules.Alarms,
+            Wait = replica.Cluster.Availability.Wait,
+            Verification = replica.Repair.Verifier.Last,
+            VerificationProgress = replica.Repair.Verifier.Progress,
+            Repair = replica.Repair.Reporter.View,
+            Alarms = replica.Cluster.Applied.Rules.Alarms,
             ArchivedIndex = replica.Archiver?.StoredIndex,
             Archive = replica.Archiver?.View,
-            BlockedWrites = replica.Writes.FindBlocked(),
+            BlockedWrites = replica.Execution.Writes.FindBlocked(),
             Counters = ReadCounters(),
             Queue = ReadQueue(),
-            Outbox = replica.Outbox.Totals,
+            Outbox = replica.Storage.Outbox.Totals,
             OutboxBytesMax = options.Offline.OutboxBytesMax,
-            DiskRoom = replica.Disks.Room,
-            IsDiskHanging = replica.Disks.IsHanging,
+            DiskRoom = replica.Cluster.Disks.Room,
+            IsDiskHanging = replica.Cluster.Disks.IsHanging,
         };
 
-    public long LogLeadMs => replica.Clock.LeadMs;
+    public long LogLeadMs => replica.Lanes.Clock.LeadMs;
 
-    public StorageView MeasureStorage() => replica.Files.Measure(replica.Log, replica.Databases);
+    public StorageView MeasureStorage() => replica.Storage.Files.Measure(replica.Storage.Log, replica.Storage.Databases);
 
     public void Report(ReadOnlyMemory<byte> status)
     {
-        var cannotLead = replica.Requests.LacksEntries || replica.Disks.IsHanging;
-        var trouble = Math.Max(replica.Health.Trouble, cannotLead ? NodeReport.CannotLead : 0);
+        var cannotLead = replica.Repair.Requests.LacksEntries || replica.Cluster.Disks.IsHanging;
+        var trouble = Math.Max(replica.Cluster.Health.Trouble, cannotLead ? NodeReport.CannotLead : 0);
         var report = new NodeReport(
             options.Runtime.Time.GetUtcNow().ToUnixTimeMilliseconds(),
             trouble,
             status,
-            replica.Disks.Report(replica.Position.Applied)
+            replica.Cluster.Disks.Report(replica.Storage.Position.Applied)
         )
         {
-            Suspects = [.. replica.Health.Files.Where(file => !file.Value.IsSound).Select(file => file.Key).Take(NodeReport.SuspectsMax)],
-            Marks = replica.Verdicts.OwnMarks,
-            Holdings = replica.Holdings.Own,
-            IsBehind = replica.Preference.IsBehind,
-            IsCopying = replica.Receiver.Progress is not null,
+            Suspects =
+            [
+                .. replica.Cluster.Health.Files.Where(file => !file.Value.IsSound).Select(file => file.Key).Take(NodeReport.SuspectsMax),
+            ],
+            Marks = replica.Repair.Verdicts.OwnMarks,
+            Holdings = replica.Repair.Holdings.Own,
+            IsBehind = replica.Cluster.Preference.IsBehind,
+            IsCopying = replica.Repair.Receiver.Progress is not null,
         };
 
         // A node that has lost its log does not know its peers. Without a new report, they would keep showing its old status.
-        var peers = replica.Directory.Peers;
-        foreach (var peer in replica.Availability.IsMember ? peers : peers.Union(transport.NonMembers))
+        var peers = replica.Storage.Directory.Peers;
+        foreach (var peer in replica.Cluster.Availability.IsMember ? peers : peers.Union(transport.NonMembers))
         {
             transport.Send(peer, report);
         }
@@ -80,14 +83,22 @@ internal sealed class NodeMonitor(
 
     private CounterStatus ReadCounters()
     {
-        var (writes, batches) = replica.Applied.Counts;
-        return new(replica.Log.SyncCount, writes, batches, replica.Pending.Count, meter.Reads, meter.ReadP99Ms, meter.WriteP99Ms);
+        var (writes, batches) = replica.Cluster.Applied.Counts;
+        return new(
+            replica.Storage.Log.SyncCount,
+            writes,
+            batches,
+            replica.Lanes.Pending.Count,
+            meter.Reads,
+            meter.ReadP99Ms,
+            meter.WriteP99Ms
+        );
     }
 
     private QueueView ReadQueue()
     {
-        var (pending, limits) = (replica.Pending, options.Writes);
-        var (writes, bytes) = replica.Writes.QueueSize;
+        var (pending, limits) = (replica.Lanes.Pending, options.Writes);
+        var (writes, bytes) = replica.Execution.Writes.QueueSize;
         return new(pending.Count, limits.PendingWritesMax, pending.Bytes, limits.PendingBytesMax, writes, bytes);
     }
 }

@@ -52,11 +52,11 @@ internal sealed partial class ReplicaLoops(
 
     private async Task RunUntilEndAsync(Action sweep, CancellationToken stoppingToken)
     {
-        var removed = replica.Members.Removed;
+        var removed = replica.Members.Changes.Removed;
         await RunUntilAsync(sweep, removed, stoppingToken);
         if (removed.IsCompleted)
         {
-            replica.State.Fail();
+            replica.Cluster.State.Fail();
             var reason = await removed;
             LogStopped(reason);
             lifetime.StopApplication();
@@ -71,7 +71,7 @@ internal sealed partial class ReplicaLoops(
         }
         catch (Exception e)
         {
-            replica.State.Fail();
+            replica.Cluster.State.Fail();
             if (
                 e
                 is NodeLockedException
@@ -99,7 +99,7 @@ internal sealed partial class ReplicaLoops(
     /// </summary>
     public async Task DrainAsync()
     {
-        if (replica.Members.Removed.IsCompleted)
+        if (replica.Members.Changes.Removed.IsCompleted)
         {
             return;
         }
@@ -119,7 +119,7 @@ internal sealed partial class ReplicaLoops(
     /// </summary>
     private async Task ExchangeCommitsAsync()
     {
-        var raft = replica.Raft;
+        var raft = replica.Cluster.Raft;
         using var timeout = new CancellationTokenSource(_exchangeMax, runtime.Time);
         var committed = raft.CommitIndex;
         await WaitAsync(() => raft.View.Followers.Any(follower => follower.MatchIndex < committed && IsConnected(follower.Id)));
@@ -148,8 +148,8 @@ internal sealed partial class ReplicaLoops(
     /// <summary>Ends the deferral of entries (ADR 62), and waits until the files contain all entries known to be committed.</summary>
     private async Task ApplyCommittedAsync()
     {
-        var committed = replica.Raft.CommitIndex;
-        if (!replica.Databases.IsOpen)
+        var committed = replica.Cluster.Raft.CommitIndex;
+        if (!replica.Storage.Databases.IsOpen)
         {
             return;
         }
@@ -157,11 +157,11 @@ internal sealed partial class ReplicaLoops(
         using var timeout = new CancellationTokenSource(_applyMax, runtime.Time);
         try
         {
-            await replica.Position.WaitForAsync(lane: null, committed, timeout.Token);
+            await replica.Storage.Position.WaitForAsync(lane: null, committed, timeout.Token);
         }
         catch (OperationCanceledException)
         {
-            LogFilesIncomplete(replica.Position.Applied, committed);
+            LogFilesIncomplete(replica.Storage.Position.Applied, committed);
         }
     }
 
@@ -170,13 +170,13 @@ internal sealed partial class ReplicaLoops(
         using var timeoutSource = new CancellationTokenSource(transferTimeout, runtime.Time);
         try
         {
-            await replica.Raft.TransferLeadershipAsync().WaitAsync(timeoutSource.Token);
+            await replica.Cluster.Raft.TransferLeadershipAsync().WaitAsync(timeoutSource.Token);
             using var timer = new PeriodicTimer(_drainCheckInterval, runtime.Time);
-            while (replica.Pending.Count > 0 && await timer.WaitForNextTickAsync(timeoutSource.Token)) { }
+            while (replica.Lanes.Pending.Count > 0 && await timer.WaitForNextTickAsync(timeoutSource.Token)) { }
         }
         catch (OperationCanceledException)
         {
-            LogTransferIncomplete(replica.Pending.Count);
+            LogTransferIncomplete(replica.Lanes.Pending.Count);
         }
     }
 
@@ -192,30 +192,30 @@ internal sealed partial class ReplicaLoops(
         try
         {
             // The operating system may refuse a thread.
-            all.Add(runtime.StartThread("distdb raft", replica.Raft.Run));
-            workers = replica.Workers.RunAsync();
+            all.Add(runtime.StartThread("distdb raft", replica.Cluster.Raft.Run));
+            workers = replica.Execution.Workers.RunAsync();
             all.Add(SweepAsync(sweep, stop.Token));
             if (replica.Archiver is { } archiver)
             {
                 all.Add(archiver.RunAsync(stop.Token));
             }
 
-            await Task.WhenAny([.. all, workers, replica.Workers.Failed, removed]);
+            await Task.WhenAny([.. all, workers, replica.Execution.Workers.Failed, removed]);
         }
         finally
         {
             // The host stops, a loop failed, or this node must leave the cluster. In each case, everything else must stop too.
             all.Add(runtime.CancelAsync(stop));
-            replica.Workers.Stop();
-            replica.Raft.Stop();
-            replica.State.Stop();
+            replica.Execution.Workers.Stop();
+            replica.Cluster.Raft.Stop();
+            replica.Cluster.State.Stop();
             var others = Task.WhenAll(all);
             await others.SuppressThrowing();
             using var timeout = runtime.Time.DeadlineAfter(_workersStopMax).CancelAfter(CancellationToken.None);
             await workers.WaitAsync(timeout.Token).SuppressThrowing();
-            var (haveEnded, hasFailed) = (workers.IsCompleted, replica.Workers.Failed.IsCompleted);
+            var (haveEnded, hasFailed) = (workers.IsCompleted, replica.Execution.Workers.Failed.IsCompleted);
             _stuckWorkers = haveEnded ? null : (workers, hasFailed);
-            await Task.WhenAll(hasFailed ? replica.Workers.Failed : Task.CompletedTask, others);
+            await Task.WhenAll(hasFailed ? replica.Execution.Workers.Failed : Task.CompletedTask, others);
         }
 
         await (replica.Archiver?.FinishAsync() ?? Task.CompletedTask);

@@ -1,5 +1,4 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Machine;
 using DistDb.Node.Raft;
 
 namespace DistDb.Node.Lanes;

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using DistDb.Node.Commands;
 using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Node.Lanes;

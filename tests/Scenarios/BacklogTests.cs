@@ -41,7 +41,7 @@ public sealed class BacklogTests
         // So large that a replica must write to its disk before the commit.
         await TenantCluster.DoAsync(cluster, 0, "a", "CREATE TABLE large AS SELECT zeroblob(12000000) AS b");
         await cluster.Loop.DelayAsync(TimeSpan.FromSeconds(1.5));
-        cluster.Running.Select(node => node.Replica.Preference.IsBehind).Should().Equal(false, false, true);
+        cluster.Running.Select(node => node.Replica.Cluster.Preference.IsBehind).Should().Equal(false, false, true);
         return cluster;
     }
 }

@@ -467,7 +467,10 @@ public sealed class CatchUpTests
         cluster.Network.Drop(letter => letter.Message is SnapshotOffer { Database: "a" });
         cluster.Network.Drop(letter => !hasReports && letter is { To: 0, Message: NodeReport });
         await cluster.StartAsync(0);
-        await cluster.UntilAsync(() => !hasReports || cluster[0].Replica.Reports.HoldingsOf(new(1)) is not null, "the leader has reported");
+        await cluster.UntilAsync(
+            () => !hasReports || cluster[0].Replica.Cluster.Reports.HoldingsOf(new(1)) is not null,
+            "the leader has reported"
+        );
 
         await RestoreAsync(cluster, "c", "a");
 

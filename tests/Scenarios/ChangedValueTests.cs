@@ -84,13 +84,13 @@ public sealed class ChangedValueTests
         await ChangeAsync(cluster, 2);
         await cluster[0].Verifications.VerifyAsync(repairs: true, Caller.Node, default);
         await RequireHealedAsync(cluster, "b", 17);
-        cluster[2].Replica.Copies.IndexOf("b").Value.Should().BePositive();
+        cluster[2].Replica.Storage.Copies.IndexOf("b").Value.Should().BePositive();
 
         await cluster.StopAsync(2);
         DatabaseFile.Delete(cluster.FolderOf(2).DatabasePath(DatabaseName.Cluster));
         await cluster.StartAsync(2);
 
-        cluster[2].Replica.Copies.IndexOf("b").Value.Should().Be(0);
+        cluster[2].Replica.Storage.Copies.IndexOf("b").Value.Should().Be(0);
         await RequireHealedAsync(cluster, "b", 17);
     }
 

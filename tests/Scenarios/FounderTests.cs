@@ -35,7 +35,10 @@ public sealed class FounderTests
         await cluster.StartFounderAsync();
 
         await cluster.JoinAsync(1);
-        var join = new MembershipRequest(0, new JoinChange(new(1), cluster[1].Replica.Log.LogId, cluster[1].Topology.AddressOf(new(1))));
+        var join = new MembershipRequest(
+            0,
+            new JoinChange(new(1), cluster[1].Replica.Storage.Log.LogId, cluster[1].Topology.AddressOf(new(1)))
+        );
 
         // So a request always comes before the founder's periodic work.
         using var repeater = cluster.Time.CreateTimer(

@@ -106,9 +106,9 @@ public sealed class LeaderlessReadTests
     {
         await using var cluster = await StartAsync(size: 2);
         var leader = cluster.Running.Single(node => node.Monitor.View.Role == Role.Leader).Replica;
-        var members = leader.Raft.View.Membership;
+        var members = leader.Cluster.Raft.View.Membership;
 
-        leader.Scheduler.Propose(members.WithAnnouncement(true), members);
+        leader.Lanes.Scheduler.Propose(members.WithAnnouncement(true), members);
         await cluster.UntilAsync(() => cluster[1].Topology.Membership.AnnouncesChange, "the change is announced");
         await cluster.Loop.DelayAsync(TimeSpan.FromSeconds(6));
         await cluster.CrashAsync(0);

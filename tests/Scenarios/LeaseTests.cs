@@ -130,7 +130,7 @@ public sealed class LeaseTests
         await using var cluster = await StartAsync(holder: 2);
         cluster.Network.Drop(letter => letter.To == 2);
 
-        await cluster[0].Replica.Raft.TransferLeadershipAsync();
+        await cluster[0].Replica.Cluster.Raft.TransferLeadershipAsync();
         Done(await cluster.InsertAsync(1, "new"));
 
         HasLease(cluster, 2).Should().BeFalse();
@@ -142,7 +142,7 @@ public sealed class LeaseTests
     {
         await using var cluster = await StartAsync(holder: 0);
         await cluster.JoinAsync(3, isReadReplica: true);
-        await cluster.UntilAsync(() => cluster[3].Replica.Availability.Refusal("main") is null, "the replica serves clients");
+        await cluster.UntilAsync(() => cluster[3].Replica.Cluster.Availability.Refusal("main") is null, "the replica serves clients");
         Done(await cluster.InsertAsync(0, "new"));
 
         (await CountAsync(cluster, 3, ReadConsistency.Leased)).Should().Be(1);
@@ -150,7 +150,7 @@ public sealed class LeaseTests
         HasLease(cluster, 3).Should().BeFalse();
     }
 
-    private static bool HasLease(ScenarioCluster cluster, int node) => cluster[node].Replica.Raft.Lease.FindIndex() is not null;
+    private static bool HasLease(ScenarioCluster cluster, int node) => cluster[node].Replica.Cluster.Raft.Lease.FindIndex() is not null;
 
     /// <summary>Node 0 leads.</summary>
     private static async Task<ScenarioCluster> StartAsync(int holder)

@@ -72,7 +72,7 @@ public sealed class LockContentionTests
         await cluster.UntilAsync(() => sent is not null, "the commit is sent");
 
         var marked = sent!.Command with { Commit = sent.Command.Commit! with { HasSeenUncommitted = true } };
-        cluster[0].Replica.Writes.Enqueue(sent with { Command = marked });
+        cluster[0].Replica.Execution.Writes.Enqueue(sent with { Command = marked });
 
         Failed(await commit).Should().Be(CommitRequest.GroupRefusal);
         Done(await cluster.InsertAsync(2, "later"));

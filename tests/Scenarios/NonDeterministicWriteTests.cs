@@ -210,7 +210,7 @@ public sealed class NonDeterministicWriteTests
         await StartAllAsync(cluster);
         await cluster.ElectAsync(1);
 
-        cluster.Running.Select(node => node.Replica.Health.Of("b").Mark is not null).Should().Equal(false, true, true);
+        cluster.Running.Select(node => node.Replica.Cluster.Health.Of("b").Mark is not null).Should().Equal(false, true, true);
         var write = await cluster[0].WriteAsync("b", [ScenarioCluster.Sql("UPDATE t SET n = 0")], false, null, default);
         write.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Should().Be(Alarm.RefusalOf("b"));
         await KeepAsync(cluster, 2, "b");
@@ -294,13 +294,13 @@ public sealed class NonDeterministicWriteTests
         await ChangeAsync(cluster, new RepairOperation("b", comparedAt) { ClearedMarks = [compared] });
 
         await cluster.SettleAsync();
-        cluster[2].Replica.Health.Of("b").Mark!.Id.Should().Be(newer);
+        cluster[2].Replica.Cluster.Health.Of("b").Mark!.Id.Should().Be(newer);
 
         async Task<ulong> DifferAsync()
         {
             await DoAsync(cluster, 0, "b", "UPDATE t SET n = n + 1 + (machine() = 2)");
             await cluster.SettleAsync();
-            return cluster[2].Replica.Health.Of("b").Mark!.Id;
+            return cluster[2].Replica.Cluster.Health.Of("b").Mark!.Id;
         }
     }
 
@@ -316,10 +316,10 @@ public sealed class NonDeterministicWriteTests
         await cluster.StartAsync(0);
 
         await cluster.UntilAsync(
-            () => cluster[0].Readiness.IsReady && cluster[0].Replica.Databases.Missing.All.IsEmpty,
+            () => cluster[0].Readiness.IsReady && cluster[0].Replica.Storage.Databases.Missing.All.IsEmpty,
             "it has all databases"
         );
-        cluster[0].Replica.Health.Of("b").Mark.Should().NotBeNull("a copy keeps the mark");
+        cluster[0].Replica.Cluster.Health.Of("b").Mark.Should().NotBeNull("a copy keeps the mark");
         await OutrunAsync(cluster);
         (await AwaitAlarmAsync(cluster, "b")).Should().Contain("machine()");
         await KeepAsync(cluster, 2, "b");

@@ -88,7 +88,7 @@ public sealed class OrderlyStopTests
         await StopAsync(cluster, 1);
         await cluster.StartAsync(1);
         await cluster.SettleAsync();
-        using var backup = await cluster[1].Replica.Pinner.PinAsync("a", LogIndex.Zero, default);
+        using var backup = await cluster[1].Replica.Lanes.Pinner.PinAsync("a", LogIndex.Zero, default);
         _ = backup!.Open("a");
         await WriteAsync(cluster, 1, "a");
 

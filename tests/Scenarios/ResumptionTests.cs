@@ -248,7 +248,7 @@ public sealed class ResumptionTests
         using var silence = cluster.Network.Drop(letter => letter.From == 1);
         await Task.Delay(TimeSpan.FromSeconds(1.5), cluster.Time);
 
-        await cluster[0].Replica.Raft.TransferLeadershipAsync();
+        await cluster[0].Replica.Cluster.Raft.TransferLeadershipAsync();
 
         await TenantCluster.DoAsync(cluster, 2, "a", Increment).WaitAsync(TimeSpan.FromMilliseconds(200), cluster.Time);
     }

@@ -64,7 +64,7 @@ public sealed class TableStatisticsTests
 
         var idle = cluster[0].Position.Acknowledged;
         await cluster.Loop.DelayAsync(TimeSpan.FromSeconds(45));
-        cluster[0].Replica.Databases.PositionOf("main").Should().BeLessThanOrEqualTo(idle.Value, "nothing has changed");
+        cluster[0].Replica.Storage.Databases.PositionOf("main").Should().BeLessThanOrEqualTo(idle.Value, "nothing has changed");
     }
 
     [Scenario]
@@ -132,11 +132,11 @@ public sealed class TableStatisticsTests
 
         // A write is acknowledged before it is applied, but a read waits for it.
         await ReadAsync(cluster, 0, "SELECT count(*) FROM t");
-        var position = cluster[0].Replica.Databases.PositionOf("main");
+        var position = cluster[0].Replica.Storage.Databases.PositionOf("main");
 
         await ReadAsync(cluster, 0, "PRAGMA optimize");
 
-        cluster[0].Replica.Databases.PositionOf("main").Should().Be(position);
+        cluster[0].Replica.Storage.Databases.PositionOf("main").Should().Be(position);
     }
 
     [Scenario]

@@ -24,8 +24,8 @@ internal sealed class LogChecker(RandomCluster cluster)
     /// <summary>Reads the entries after an index that a node takes for committed.</summary>
     public void Read(ClusterNode node, LogIndex after)
     {
-        var log = node.Replica.Log;
-        for (var index = LogIndex.Max(after, log.BaseIndex).Next; index <= node.Replica.Raft.CommitIndex; index = index.Next)
+        var log = node.Replica.Storage.Log;
+        for (var index = LogIndex.Max(after, log.BaseIndex).Next; index <= node.Replica.Cluster.Raft.CommitIndex; index = index.Next)
         {
             var entry = log.Read(index, index, bytesMax: 1)[0];
             _terms[index] = entry.Term;
@@ -39,7 +39,7 @@ internal sealed class LogChecker(RandomCluster cluster)
     /// <summary>All nodes commit the same entries (Raft, figure 3).</summary>
     public void Compare(ClusterNode node)
     {
-        var (log, index) = (node.Replica.Log, node.Replica.Raft.CommitIndex);
+        var (log, index) = (node.Replica.Storage.Log, node.Replica.Cluster.Raft.CommitIndex);
         if (index > log.BaseIndex && _terms.TryGetValue(index, out var term) && !log.Holds(index, term))
         {
             cluster.Fail($"Node {node.Id} has committed another entry {index} than that of term {term}.");

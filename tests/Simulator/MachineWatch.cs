@@ -34,7 +34,7 @@ internal sealed class MachineWatch
 
     /// <summary>What a power failure would leave of the running node's log; null if it does not run.</summary>
     public (LogIndex Last, HardState HardState)? SyncedLog =>
-        _machine.Node?.Replica.Log is { } log ? _beforeUnsynced ?? (log.LastIndex, log.HardState) : null;
+        _machine.Node?.Replica.Storage.Log is { } log ? _beforeUnsynced ?? (log.LastIndex, log.HardState) : null;
 
     /// <summary>Options with which a log reports its writes to this object.</summary>
     public RaftStorageOptions LogOptions => new() { OpenFile = path => new WatchedFile(path, this) };
@@ -50,14 +50,16 @@ internal sealed class MachineWatch
             return;
         }
 
-        (BaseIndex, LastIndex) = (replica.Log.BaseIndex, replica.Log.LastIndex);
-        Outdated = [.. RandomCluster.Databases.Where(name => replica.Health.Of(name).IsOutdated)];
+        (BaseIndex, LastIndex) = (replica.Storage.Log.BaseIndex, replica.Storage.Log.LastIndex);
+        Outdated = [.. RandomCluster.Databases.Where(name => replica.Cluster.Health.Of(name).IsOutdated)];
 
         // Nothing is known about the files that a process finds, and a copy is synced under another name.
         foreach (var name in RandomCluster.Databases)
         {
             var known = replica == _replica ? _syncedUpTo[name] : LastIndex;
-            _syncedUpTo[name] = replica.Health.CanServe(name) ? LogIndex.Max(known, replica.Copies.IndexOf(name)) : LastIndex;
+            _syncedUpTo[name] = replica.Cluster.Health.CanServe(name)
+                ? LogIndex.Max(known, replica.Storage.Copies.IndexOf(name))
+                : LastIndex;
         }
 
         _replica = replica;
@@ -73,7 +75,7 @@ internal sealed class MachineWatch
         {
             foreach (var name in RandomCluster.Databases.Where(name => path == _machine.Folder.DatabasePath(name) + "-wal"))
             {
-                _syncedUpTo[name] = LogIndex.Max(_syncedUpTo[name], replica.Raft.CommitIndex);
+                _syncedUpTo[name] = LogIndex.Max(_syncedUpTo[name], replica.Cluster.Raft.CommitIndex);
             }
         }
     }

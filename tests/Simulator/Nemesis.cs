@@ -96,7 +96,7 @@ internal sealed class Nemesis
         network.Stalled.UnionWith(others.Take(Random.Next(2)).Select(other => (leader.Id, other)));
         await _cluster.RushAsync();
         var (name, cause) = Random.Pick<(string, Action)>(
-            ("transfer of the leadership", () => _ = node.Replica.Raft.TransferLeadershipAsync()),
+            ("transfer of the leadership", () => _ = node.Replica.Cluster.Raft.TransferLeadershipAsync()),
             ("kill", () => leader.Kill()),
             ("power failure of all", () => _cluster.Members.ToList().ForEach(machine => machine.Kill(losesPower: true))),
             ("frozen process", () => Freeze(leader)),
@@ -115,7 +115,7 @@ internal sealed class Nemesis
         await _cluster.RushAsync();
         await HealAsync(_cluster.Members);
 
-        bool IsSuccessor(ClusterNode other) => other.Replica.Raft.Leadership is { IsLeader: true } now && now.Term > term;
+        bool IsSuccessor(ClusterNode other) => other.Replica.Cluster.Raft.Leadership is { IsLeader: true } now && now.Term > term;
     }
 
     /// <summary>Makes a machine useless to the others in one of several ways, until it is healed.</summary>

@@ -53,7 +53,11 @@ internal sealed class PromiseChecker
     {
         _cluster = cluster;
         _log = new(cluster);
-        _messages = new(cluster.Loop, node => _watches[node.Value].SyncedLog, node => cluster.Machines[node.Value].Node?.Replica.Log);
+        _messages = new(
+            cluster.Loop,
+            node => _watches[node.Value].SyncedLog,
+            node => cluster.Machines[node.Value].Node?.Replica.Storage.Log
+        );
         _ = cluster.Time.CreateTimer(_ => Look(), null, _interval, _interval);
     }
 
@@ -136,7 +140,7 @@ internal sealed class PromiseChecker
     /// <summary>A node that starts alone after a power failure has each offline write that it has reported as committed.</summary>
     public void CheckOfflineCommit(SimulatedProcess process, LogIndex index) =>
         Require(
-            !process.IsRunning || process.Node!.Replica.Log.CommitIndex >= index,
+            !process.IsRunning || process.Node!.Replica.Storage.Log.CommitIndex >= index,
             $"Node {process.Id} has acknowledged the offline write of entry {index} before it has stored that commit index."
         );
 
@@ -186,7 +190,8 @@ internal sealed class PromiseChecker
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_core")]
     private static extern ref RaftNode CoreOf(RaftLoop loop);
 
-    private static Alarm? AlarmOf(ClusterNode node, string database) => node.Replica.Applied.Rules.Alarms.GetValueOrDefault(database);
+    private static Alarm? AlarmOf(ClusterNode node, string database) =>
+        node.Replica.Cluster.Applied.Rules.Alarms.GetValueOrDefault(database);
 
     /// <summary>A write that is sent during an alarm succeeds only if an earlier entry has ended that alarm (ADR 9).</summary>
     private void CheckAlarm(Start start, LogIndex index)
@@ -259,16 +264,16 @@ internal sealed class PromiseChecker
     {
         foreach (var node in _cluster.Running)
         {
-            if (node.Replica.Raft.Lease.FindIndex() is { } leased)
+            if (node.Replica.Cluster.Raft.Lease.FindIndex() is { } leased)
             {
-                var index = LogIndex.Max(leased, node.Replica.Raft.CommitIndex);
-                if (_cluster.Running.Max(other => other.Replica.Raft.CommitIndex) is var committed && committed > index)
+                var index = LogIndex.Max(leased, node.Replica.Cluster.Raft.CommitIndex);
+                if (_cluster.Running.Max(other => other.Replica.Cluster.Raft.CommitIndex) is var committed && committed > index)
                 {
                     _cluster.Fail($"Under its lease, node {node.Id} would read at entry {index}, after {committed} was committed.");
                 }
             }
 
-            if (CoreOf(node.Replica.Raft) is { KnowsAllCommits: true } core)
+            if (CoreOf(node.Replica.Cluster.Raft) is { KnowsAllCommits: true } core)
             {
                 CheckOneOfTwo(core);
             }
@@ -283,7 +288,7 @@ internal sealed class PromiseChecker
             _cluster.Fail($"As one of two voters, node {core.Id} would read at {core.CommitIndex}, after {_committed} was committed.");
         }
 
-        foreach (var leader in _cluster.Running.Select(node => CoreOf(node.Replica.Raft)).Where(other => other.Role == Role.Leader))
+        foreach (var leader in _cluster.Running.Select(node => CoreOf(node.Replica.Cluster.Raft)).Where(other => other.Role == Role.Leader))
         {
             var isNewer = leader.Term >= core.Term && leader.MembershipIndex > core.CommitIndex;
             if (isNewer && !leader.Membership.Voters.SequenceEqual(core.Membership.Voters))
@@ -296,10 +301,10 @@ internal sealed class PromiseChecker
     /// <summary>What a node takes for committed is on the disks of a majority. Returns the last such entry.</summary>
     private LogIndex CheckCommits()
     {
-        foreach (var node in _cluster.Running.Where(node => node.Replica.Raft.CommitIndex > _committed))
+        foreach (var node in _cluster.Running.Where(node => node.Replica.Cluster.Raft.CommitIndex > _committed))
         {
             _log.Read(node, after: _committed);
-            _committed = node.Replica.Raft.CommitIndex;
+            _committed = node.Replica.Cluster.Raft.CommitIndex;
             Require(
                 MajorityMin == 1 || _committed <= _messages.FindStoredOn(MajorityMin),
                 $"Node {node.Id} takes entry {_committed} for committed, which no majority has on disk."
@@ -314,7 +319,10 @@ internal sealed class PromiseChecker
     /// </summary>
     private void CheckDurability()
     {
-        if (_cluster.Running.MaxBy(node => node.Replica.Raft.CommitIndex) is not { } newest || newest.Replica.Raft.CommitIndex < _committed)
+        if (
+            _cluster.Running.MaxBy(node => node.Replica.Cluster.Raft.CommitIndex) is not { } newest
+            || newest.Replica.Cluster.Raft.CommitIndex < _committed
+        )
         {
             // No node that runs knows who the voters are.
             return;
@@ -341,7 +349,7 @@ internal sealed class PromiseChecker
     private void CheckInstalled(ClusterNode node)
     {
         var machine = _cluster.Machines[node.Id.Value];
-        var state = (node, node.Replica.Log.BaseIndex, RandomCluster.Databases.Max(node.Replica.Copies.IndexOf));
+        var state = (node, node.Replica.Storage.Log.BaseIndex, RandomCluster.Databases.Max(node.Replica.Storage.Copies.IndexOf));
         if (_installed.GetValueOrDefault(machine) == state)
         {
             return;
@@ -350,7 +358,9 @@ internal sealed class PromiseChecker
         _installed[machine] = state;
         var (folder, disk) = (machine.Folder, machine.Disk);
         string[] records = [Path.Combine(folder.Path, "copies"), Path.Combine(folder.DatabasesPath, "checkpoint")];
-        var copies = RandomCluster.Databases.Where(name => node.Replica.Copies.IndexOf(name) > LogIndex.Zero).Select(folder.DatabasePath);
+        var copies = RandomCluster
+            .Databases.Where(name => node.Replica.Storage.Copies.IndexOf(name) > LogIndex.Zero)
+            .Select(folder.DatabasePath);
         var unsynced = records
             .Where(disk.HasUnsyncedBytes)
             .Concat(copies.Where(path => File.Exists(path) && disk.Synced!.Find(path) is null));
@@ -363,7 +373,11 @@ internal sealed class PromiseChecker
     /// <summary>A node gives up a file that nothing has damaged only because a verdict in the log says so (ADR 9).</summary>
     private void CheckQuarantine(ClusterNode node)
     {
-        foreach (var (name, missing) in node.Replica.Databases.Missing.All.Where(_ => !_cluster.HasBugs && !Harmed.Contains(node.Id.Value)))
+        foreach (
+            var (name, missing) in node.Replica.Storage.Databases.Missing.All.Where(_ =>
+                !_cluster.HasBugs && !Harmed.Contains(node.Id.Value)
+            )
+        )
         {
             Require(
                 missing is { QuarantineFolder: null } or { HasMissedRestore: true }
@@ -376,10 +390,10 @@ internal sealed class PromiseChecker
     /// <summary>Marks do not make a node a worse leader, or a tenant could cause elections at will (ADR 9).</summary>
     private void CheckMarks(ClusterNode node)
     {
-        var health = node.Replica.Health;
+        var health = node.Replica.Cluster.Health;
         if (health.CanServe(DatabaseName.Cluster) && health.Files.Values.All(file => file is { CanRead: true, HasDamagedPage: false }))
         {
-            Require(!node.Replica.Preference.HasMoreTrouble, $"Node {node.Id} avoids the leadership only because of a mark.");
+            Require(!node.Replica.Cluster.Preference.HasMoreTrouble, $"Node {node.Id} avoids the leadership only because of a mark.");
         }
     }
 
@@ -387,7 +401,7 @@ internal sealed class PromiseChecker
     private void CheckTruncation(ClusterNode node)
     {
         var watch = _watches[node.Id.Value];
-        foreach (var (name, indexes) in _written.Where(written => node.Replica.Health.CanServe(written.Key)))
+        foreach (var (name, indexes) in _written.Where(written => node.Replica.Cluster.Health.CanServe(written.Key)))
         {
             var synced = watch.SyncedUpTo(name);
             if (synced < watch.BaseIndex && indexes.GetViewBetween(synced.Value + 1, watch.BaseIndex.Value) is { Count: > 0 } deleted)
@@ -424,7 +438,7 @@ internal sealed class PromiseChecker
             $"Node {node.Id} is ready, although no other node hears it."
         );
         var due = LogIndex.Max(missed, now > _readyAgeMax ? _history.Peek().Committed : default);
-        Require(node.Replica.Raft.CommitIndex >= due, $"Node {node.Id} is ready, but has missed entry {due}.");
+        Require(node.Replica.Cluster.Raft.CommitIndex >= due, $"Node {node.Id} is ready, but has missed entry {due}.");
     }
 
     /// <summary>What was true when a request began.</summary>

@@ -719,7 +719,7 @@ internal sealed class Simulation
         await _cluster.UntilAsync(() => _cluster.Members.All(member => member.Node is { Readiness.IsReady: true }), "all nodes are ready");
         for (var count = Random.Pick(0, 5); count > 0 && Leader != machine; count--)
         {
-            _ = Leader?.Node!.Replica.Raft.TransferLeadershipAsync();
+            _ = Leader?.Node!.Replica.Cluster.Raft.TransferLeadershipAsync();
             await _cluster.Loop.DelayAsync(TimeSpan.FromSeconds(0.1));
         }
 
@@ -803,7 +803,7 @@ internal sealed class Simulation
     {
         Announce("A round with a lost holder of a lease begins.");
         var holder = Random.Pick([.. _cluster.Voters.Where(voter => voter != Leader && voter.Node?.Topology.Master.Value != voter.Id)]);
-        for (var count = 0; count < 5 && holder.Node?.Replica.Raft.Lease is { } lease && lease.FindIndex() is null; count++)
+        for (var count = 0; count < 5 && holder.Node?.Replica.Cluster.Raft.Lease is { } lease && lease.FindIndex() is null; count++)
         {
             await _cluster.QueryAsync(holder.Process!, RandomCluster.Databases[0], FileDamage.Look, ReadConsistency.Leased);
         }
@@ -878,7 +878,7 @@ internal sealed class Simulation
             await InterruptAsync(bursts, bursts.Name);
         }
 
-        Task HandOverAsync() => Leader?.Node!.Replica.Raft.TransferLeadershipAsync() ?? Task.CompletedTask;
+        Task HandOverAsync() => Leader?.Node!.Replica.Cluster.Raft.TransferLeadershipAsync() ?? Task.CompletedTask;
     }
 
     /// <summary>Runs a workload that causes its own faults on a new database, and checks the result.</summary>

@@ -75,7 +75,7 @@ mutate deposed-leader-grants-lock 0 $locks/LockTable.cs 'raft.LeasedIndexAsync(s
   'BUG ? Task.FromResult(LogIndex.Zero) : @'
 mutate lock-not-exclusive 0 Lanes/WriteQueue.cs 'lane.LockHolder = granted;' 'if (!BUG) @'
 mutate silent-holder-keeps-lock 2 $locks/LockTable.cs 'if (held.AskedAt is { } askedAt' 'if (!BUG && held.AskedAt is { } askedAt'
-mutate hanging-node-keeps-lock 4 Host/Replica.cs '() => Disks.IsHanging' '@ && !BUG'
+mutate hanging-node-keeps-lock 4 Host/LaneParts.cs '() => disks.IsHanging' '@ && !BUG'
 mutate unknown-lock-not-released 26 $transactions/NodeLocks.cs 'return reply.Grant is null' '@ || BUG'
 mutate awaited-holder-has-no-limit 5 $transactions/Transaction.cs '_held.WriteLock is { IsAwaited: true }' '!BUG && @'
 mutate stop-does-not-drain 0 $transactions/TransactionRegistry.cs 'open => !open.IsIdle' '@ && !BUG'
@@ -116,7 +116,7 @@ mutate uncommitted-applied 0 $loop 'PublishCommit(ready.CommitIndex);' 'PublishC
 mutate reads-unconfirmed 0 $loop '_reads.Add(' 'if (BUG && _leadership.IsLeader) waiter.TrySetResult(CommitIndex); else @'
 mutate log-not-synced 0 Storage/DiskFile.cs 'void Sync() =>' 'void Sync() { if (!BUG) ReallySync(); } void ReallySync() =>'
 mutate databases-not-synced 2 Database/Files/DatabaseFile.cs 'FileSync.Sync(log, path + "-wal");' 'if (!BUG) @'
-mutate restart-commits-all 1 Host/Replica.cs 'LogIndex.Max(committed, Log.CommitIndex)' 'BUG ? Log.LastIndex : @'
-mutate installation-forgotten 36 Host/Replica.cs 'SnapshotInstallation.Recover(folder, Log);' 'if (!BUG) @'
+mutate restart-commits-all 1 Host/ClusterParts.cs 'LogIndex.Max(committed, log.CommitIndex)' 'BUG ? log.LastIndex : @'
+mutate installation-forgotten 36 Host/StorageParts.cs 'SnapshotInstallation.Recover(folder, Log);' 'if (!BUG) @'
 mutate snapshot-index-wrong 1 Repair/Snapshots/SnapshotSource.cs '= new LogIndex(content.Index);' \
   '= new LogIndex(content.Index - (BUG ? 1 : 0));'

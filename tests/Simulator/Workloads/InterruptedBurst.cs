@@ -32,7 +32,7 @@ internal sealed class InterruptedBurst : Workload
 
     public override Task CheckAsync() => _links.CheckAsync();
 
-    private static Task HandOverAsync(SimulatedMachine leader) => leader.Node!.Replica.Raft.TransferLeadershipAsync();
+    private static Task HandOverAsync(SimulatedMachine leader) => leader.Node!.Replica.Cluster.Raft.TransferLeadershipAsync();
 
     private async Task RunTrialsAsync()
     {

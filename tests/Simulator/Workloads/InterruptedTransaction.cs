@@ -64,7 +64,7 @@ internal sealed class InterruptedTransaction(RandomCluster cluster, Func<Simulat
         Require(count == _committedCount, $"The counter is {count} after {_committedCount} commits.");
     }
 
-    private static Task HandOverAsync(SimulatedMachine leader) => leader.Node!.Replica.Raft.TransferLeadershipAsync();
+    private static Task HandOverAsync(SimulatedMachine leader) => leader.Node!.Replica.Cluster.Raft.TransferLeadershipAsync();
 
     /// <summary>The node of the lock holder is slower than that of a writer who waits for the lock.</summary>
     private async Task ArriveLateAsync(SimulatedMachine origin, SimulatedMachine leader)

@@ -66,7 +66,7 @@ internal sealed class ProbeWorkload(RandomCluster cluster) : Workload(cluster)
             Random.Pick(RandomCluster.Databases)
         );
         var holders = Cluster.Machines.Where(machine =>
-            machine.Node?.Replica.Raft is { Leadership.IsLeader: false } raft && raft.Lease.FindIndex() is not null
+            machine.Node?.Replica.Cluster.Raft is { Leadership.IsLeader: false } raft && raft.Lease.FindIndex() is not null
         );
         if (holders.ToArray() is [_, ..] found && Random.Next(3) == 0)
         {
@@ -230,7 +230,7 @@ internal sealed class ProbeWorkload(RandomCluster cluster) : Workload(cluster)
         {
             var start = Cluster.Promises.Begin(process, database: "");
             using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(0.5), Cluster.Time);
-            var index = node.Replica.Raft.ReadIndexAsync(limit.Token);
+            var index = node.Replica.Cluster.Raft.ReadIndexAsync(limit.Token);
             await index.SuppressThrowing();
             if (index.IsCompletedSuccessfully && !process.IsKilled)
             {
