@@ -52,7 +52,7 @@ test('shows sizes that include the write-ahead log', async ({ page, cluster }) =
   await cluster.send({ command: 'exec', database: 'sized', query: 'CREATE TABLE t (content BLOB)' })
   await cluster.send({ command: 'exec', database: 'sized', query: 'INSERT INTO t VALUES (zeroblob(2000000))' })
   await open(page, cluster.url(0), 'master/databases')
-  await expect(page.locator('tr[data-database="sized"]')).toContainText(/\d MB/)
+  await expect(page.locator('tr[data-database="sized"]')).toContainText(/\d MiB/)
   await cluster.send({ command: 'drop_db', database: 'sized' })
 })
 

@@ -20,7 +20,7 @@ public sealed class CompactToolTests
         );
 
         exitCode.Should().Be(ExitCode.Success, $"{output}");
-        $"{output}".Should().Match("main: each node releases * KB in the background.*");
+        $"{output}".Should().Match("main: each node releases * KiB in the background.*");
         await cluster.WaitUntilAsync("no page is free", async () =>
             (await cluster.Master.QueryAsync("PRAGMA freelist_count")).Rows == "[[0]]"
         );
