@@ -63,10 +63,12 @@ internal sealed record VerificationResult(
     public bool Accuses(NodeId node) => NeedsVerdict && HealthOf(node) >= ComparisonVerdict.Differs;
 
     /// <summary>
-    /// Whether the result ends the doubt about a node's file. Damage without a majority does that too, because it gets no verdict, and must
-    /// not keep the writers waiting forever.
+    /// Whether the result ends the doubt about a node's file. Damaged voters without a majority do that too, because they get no verdict,
+    /// and must not keep the writers waiting forever. A read replica has no vote, so its content or damage decides nothing.
     /// </summary>
-    public bool Clears(NodeId node, Membership members) => HealthOf(node) == ComparisonVerdict.Healthy || (!NeedsVerdict && HasFindings);
+    public bool Clears(NodeId node, Membership members) =>
+        HealthOf(node) == ComparisonVerdict.Healthy
+        || (!NeedsVerdict && Nodes.Any(one => one.Damage is not null && members.IsVoter(one.Node)));
 
     /// <summary>
     /// Adds the result of a later comparison of the same nodes. The worst outcome counts, and the worst result of each node.
