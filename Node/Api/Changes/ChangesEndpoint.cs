@@ -6,7 +6,6 @@ using DistDb.Master;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Engine;
 using DistDb.Node.Engine.Changes;
@@ -24,6 +23,8 @@ internal static partial class ChangesEndpoint
 {
     /// <summary>Interval of heartbeats. They also show whether the client is still connected.</summary>
     private static readonly TimeSpan _heartbeat = TimeSpan.FromSeconds(15);
+
+    private static readonly TimeSpan _majorityWait = TimeSpan.FromSeconds(1);
 
     /// <summary>How often a waiting stream checks whether its node is still connected to the cluster.</summary>
     private static readonly TimeSpan _connectionCheck = TimeSpan.FromSeconds(1);
@@ -236,8 +237,9 @@ internal static partial class ChangesEndpoint
                 return null;
             }
 
-            var limits = new ReadLimits(_heartbeat) { RowsMax = long.MaxValue };
-            var result = await reads.QueryAsync(_database, new(Sql, StatementParameters.None), default, limits, end);
+            // This node may not have applied the view yet. But a feed needs no majority, so without one, the node's own schema decides.
+            var result = await QueryAsync(ReadConsistency.Leased, _majorityWait);
+            result = result is QueryResult.Done ? result : await QueryAsync(default, _heartbeat);
             if (result is not QueryResult.Done { Rows.Rows: var rows })
             {
                 return new ChangesResult.NotDone(((QueryResult.NotDone)result).Failure);
@@ -249,6 +251,15 @@ internal static partial class ChangesEndpoint
                         + "come from."
                 )
                 : null;
+
+            async Task<QueryResult> QueryAsync(ReadConsistency consistency, TimeSpan limit) =>
+                await reads.QueryAsync(
+                    _database,
+                    new(Sql, StatementParameters.None),
+                    consistency,
+                    new(limit) { RowsMax = long.MaxValue },
+                    end
+                );
         }
 
         /// <summary>Sends the next changes, or waits for them. False if the stream has ended.</summary>
