@@ -33,17 +33,6 @@ internal static partial class ToolConsole
         return console;
     }
 
-    public static Table NewTable(IEnumerable<string> columns)
-    {
-        var table = new Table { Border = TableBorder.Rounded };
-        foreach (var column in columns)
-        {
-            table.AddColumn(new TableColumn(new Text(Printable(column), new(decoration: Decoration.Bold))));
-        }
-
-        return table;
-    }
-
     public static void Line(this IAnsiConsole console, string text, Style? style = null)
     {
         console.Write(new Text(Printable(text), style));

@@ -17,9 +17,6 @@ internal sealed class TablePrinter(TextWriter output, bool isTerminal, bool wrap
     /// <summary>Rows per table. More would delay the output and use more memory.</summary>
     private const int RowsOfTable = 1000;
 
-    private static readonly Style _null = new(Color.Grey, decoration: Decoration.Italic);
-    private static readonly Style _blob = new(Color.Blue);
-
     private readonly List<SqlValue[]> _rows = [];
     private readonly IAnsiConsole _console = ToolConsole.Create(output);
     private LinePrinter? _lines;
@@ -50,7 +47,8 @@ internal sealed class TablePrinter(TextWriter output, bool isTerminal, bool wrap
 
     private void Show()
     {
-        if (_lines is null && isTerminal && !wraps && MeasureTable() > _console.Profile.Width)
+        var table = _lines is null ? ToTable() : null;
+        if (table is not null && isTerminal && !wraps && table.Width > _console.Profile.Width)
         {
             _lines = new(Output, cuts: true);
             _lines.Begin(Columns);
@@ -58,7 +56,7 @@ internal sealed class TablePrinter(TextWriter output, bool isTerminal, bool wrap
 
         if (_lines is null)
         {
-            ShowTable();
+            table!.Write(_console);
         }
         else
         {
@@ -68,46 +66,24 @@ internal sealed class TablePrinter(TextWriter output, bool isTerminal, bool wrap
         _rows.Clear();
     }
 
-    /// <summary>The width of the table without wrapping. Each column adds a border and two spaces, and the table one more border.</summary>
-    private int MeasureTable() =>
-        1
-        + Columns
-            .Select(
-                (name, i) =>
-                    _rows
-                        .Select(row => ToolConsole.Show(row[i], quoted: false))
-                        .Append(ToolConsole.Printable(name))
-                        .Max(text => text.GetCellWidth())
-            )
-            .Sum(width => width + 3);
-
-    private void ShowTable()
+    private ToolTable ToTable()
     {
-        var table = ToolConsole.NewTable(Columns);
-        for (var i = 0; i < Columns.Count; i++)
+        var table = new ToolTable([.. Columns])
         {
-            table.Columns[i].NoWrap = !isTerminal;
-            if (_rows.TrueForAll(row => row[i].Kind is SqlValueKind.Integer or SqlValueKind.Real or SqlValueKind.Null))
-            {
-                table.Columns[i].Alignment = Justify.Right;
-            }
-        }
+            IsNumeric = i => _rows.TrueForAll(row => row[i].Kind is SqlValueKind.Integer or SqlValueKind.Real or SqlValueKind.Null),
+        };
+        _rows.ForEach(row => table.Add(Array.ConvertAll(row, CellOf)));
+        return table;
+    }
 
-        foreach (var row in _rows)
+    private ToolCell CellOf(SqlValue value)
+    {
+        var text = ToolConsole.Show(value, quoted: false, cut: isTerminal);
+        return value.Kind switch
         {
-            table.AddRow(
-                row.Select(value => new Text(
-                    ToolConsole.Show(value, quoted: false, cut: isTerminal),
-                    value.Kind switch
-                    {
-                        SqlValueKind.Null => _null,
-                        SqlValueKind.Blob => _blob,
-                        _ => Style.Plain,
-                    }
-                ))
-            );
-        }
-
-        _console.Write(table);
+            SqlValueKind.Null => new ToolCell(text, Color.Grey, Decoration.Italic),
+            SqlValueKind.Blob => new ToolCell(text, Color.Blue),
+            _ => text,
+        };
     }
 }
