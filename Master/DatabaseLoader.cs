@@ -1,3 +1,4 @@
+using DistDb.Data.Core;
 using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
@@ -355,10 +356,7 @@ internal sealed class DatabaseLoader(
             {
                 case WriteResult.Done:
                     return null;
-                case WriteResult.NotDone
-                {
-                    Failure.Code: FailureCode.Overloaded or FailureCode.NoQuorum or FailureCode.OutcomeUnknown or FailureCode.Timeout
-                } when !deadline.HasPassed:
+                case WriteResult.NotDone { Failure.Code: var code } when ErrorKind.Of(code).MayResend && !deadline.HasPassed:
                     await Task.Delay(resendInterval, runtime.Time, cancellationToken);
                     break;
                 case WriteResult.NotDone { Failure: { Code: FailureCode.NoSuchDatabase or FailureCode.NotMaster } }:

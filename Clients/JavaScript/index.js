@@ -1,7 +1,7 @@
 // Each request gets an idempotency key. A node derives the key of each write and commit in the request from it, so the same request can be
 // sent to any node again, and nothing is applied twice. index.d.ts describes the options.
 
-/** Errors after which another node, or a later attempt, may succeed. */
+/** The retryable errors of `ErrorKind.cs`, except `not_master`: this client does not turn to the master. */
 const transientCodes = new Set(['no_quorum', 'not_ready', 'overloaded', 'repairing', 'moving', 'outcome_unknown']);
 
 /** Network errors that occur before anything is sent. */

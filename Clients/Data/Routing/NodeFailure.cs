@@ -36,19 +36,8 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
     /// <inheritdoc cref="CallError.TransactionState"/>
     public string? TransactionState => Error?.TransactionState;
 
-    /// <summary>
-    /// Whether the same request may succeed on another node or after a delay. The idempotency key ensures that it is executed only once.
-    /// </summary>
-    public bool IsRetryable =>
-        Code
-            is DistDbException.Unreachable
-                or ErrorCodes.NotMaster
-                or ErrorCodes.OutcomeUnknown
-                or ErrorCodes.NoQuorum
-                or ErrorCodes.Overloaded
-                or ErrorCodes.NotReady
-                or ErrorCodes.Repairing
-                or ErrorCodes.Moving;
+    /// <inheritdoc cref="ErrorKind.IsRetryable"/>
+    public bool IsRetryable => Code == DistDbException.Unreachable || ErrorKind.Of(Code).IsRetryable;
 
     /// <summary>
     /// Whether the leader has refused a write because of the data or the schema, so that it may accept the same one later.
@@ -84,8 +73,7 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
     public static NodeFailure Of(Uri server, CallError error) =>
         new(server, error.Code, error.Detail)
         {
-            // After an internal error, it is unknown what had been executed.
-            MayHaveBeenExecuted = error.Code is ErrorCodes.OutcomeUnknown or ErrorCodes.Internal or ErrorCodes.ResultGone,
+            MayHaveBeenExecuted = ErrorKind.Of(error.Code).MayBeExecuted,
             Status = error.Status,
             Error = error,
         };

@@ -140,7 +140,7 @@ internal sealed class RowLoader(WriteService writes, RequestTimeouts timeouts, W
             var stage = write with { IdempotencyKey = null, Statements = [piece] };
             var result = await writes.WriteUntilAsync(stage, timeouts.Default, memory: null, abandoned: CancellationToken.None);
             var failure = (result as WriteResult.NotDone)?.Failure;
-            if (failure?.Code is not (FailureCode.Overloaded or FailureCode.NoQuorum or FailureCode.OutcomeUnknown or FailureCode.Timeout))
+            if (failure is null || !ErrorKind.Of(failure.Code).MayResend)
             {
                 return failure;
             }

@@ -630,19 +630,9 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
                     nothing,
                     .. whole.HasRollback ? [default] : Array.Empty<HranaOutcome>(),
                 ];
-            case WriteResult.NotDone
-            {
-                Failure:
-                {
-                    Code: FailureCode.OutcomeUnknown
-                        or FailureCode.NoQuorum
-                        or FailureCode.Overloaded
-                        or FailureCode.Timeout
-                        or FailureCode.IdReused
-                        or FailureCode.Moving
-                        or FailureCode.Moved
-                } failure
-            }:
+            case WriteResult.NotDone { Failure: { Code: var code } failure }
+                when ErrorKind.Of(code).MayResend || code is FailureCode.IdReused or FailureCode.Moving or FailureCode.Moved:
+                // No statement is at fault, so there is none to find step by step, and the write may even be committed.
                 NoteUnused(request.StatementKey, failure, request);
                 _session.Ended(isFailedCommit: true);
 

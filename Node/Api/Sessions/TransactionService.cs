@@ -218,14 +218,6 @@ internal sealed class TransactionService(
         }
     }
 
-    private static bool IsWorthRepeating(Failure failure) =>
-        failure.Code
-            is FailureCode.NotMaster
-                or FailureCode.Overloaded
-                or FailureCode.NoQuorum
-                or FailureCode.NotReady
-                or FailureCode.Repairing;
-
     /// <returns>Null unless a statement has failed.</returns>
     private async Task<TransactionOutcome?> ExecuteAsync(
         KeptTransaction kept,
@@ -243,7 +235,7 @@ internal sealed class TransactionService(
             kept.Counters = outcome.Result?.Counters ?? outcome.Failure?.Counters ?? kept.Counters;
             if (outcome.Failure is { } failure)
             {
-                if (steps.Begin is not null && IsWorthRepeating(failure))
+                if (steps.Begin is not null && ErrorKind.Of(failure.Code).IsRetryable)
                 {
                     // The client sends the whole request again, and this transaction must not keep the write lock meanwhile.
                     transaction.Dispose();

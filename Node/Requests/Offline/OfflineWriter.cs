@@ -149,14 +149,14 @@ internal sealed class OfflineWriter(Outbox outbox, OfflineService host, OfflineO
                 // The source is still cancelled if a leader has become known since the last sweep. Do not use its token then.
                 var abandoned = _cutOff is { IsCancellationRequested: false } source ? source.Token : default;
                 result = await host.WriteAsync(write, request.Timeout, request.Memory, abandoned);
-                var code = (result as WriteResult.NotDone)?.Failure.Code;
-                if (code is not (FailureCode.NoQuorum or FailureCode.NotReady or FailureCode.OutcomeUnknown))
+                var kind = result is WriteResult.NotDone { Failure.Code: var code } ? ErrorKind.Of(code) : default;
+                if (!kind.MayBeCutOff)
                 {
                     isApplied = result is WriteResult.Done { IsDuplicate: false };
                     return result;
                 }
 
-                unknown = code == FailureCode.OutcomeUnknown ? result : null;
+                unknown = kind.MayBeExecuted ? result : null;
             }
 
             write = write with { Offline = write.Offline with { TimeMs = timeMs } };

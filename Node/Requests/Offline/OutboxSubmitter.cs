@@ -1,3 +1,4 @@
+using DistDb.Data.Core;
 using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Engine;
@@ -60,19 +61,19 @@ internal sealed partial class OutboxSubmitter(
     /// <summary>Logs the first of the writes that have just become orphans.</summary>
     public void ReportOrphan(OfflineWrite write) => LogConflict(write.Id, write.Database, Outbox.Dropped.Detail.TrimEnd('.'));
 
-    /// <summary>Whether the same write may succeed later without an operator's intervention.</summary>
+    /// <summary>
+    /// Whether the same write may succeed later without an operator's intervention. Unlike a client, the outbox has no deadline, so it also
+    /// waits for disk space or for the cluster's state to change. But it cannot turn to the master.
+    /// </summary>
     /// <param name="isFirst">Whether the write had its whole time limit, because no other write of its batch ran before it.</param>
     private static bool IsTemporary(Failure failure, bool isFirst) =>
-        failure.Code
-            is FailureCode.NoQuorum
-                or FailureCode.OutcomeUnknown
-                or FailureCode.Overloaded
-                or FailureCode.DiskFull
-                or FailureCode.NotReady
-                or FailureCode.Repairing
-                or FailureCode.Conflict
-                or FailureCode.Moving
-        || (failure.Code == FailureCode.Timeout && !(isFirst && failure.SqliteCode == SqliteErrors.Interrupt));
+        failure.Code switch
+        {
+            FailureCode.DiskFull or FailureCode.Conflict => true,
+            FailureCode.Timeout => !(isFirst && failure.SqliteCode == SqliteErrors.Interrupt),
+            FailureCode.NotMaster => false,
+            var code => ErrorKind.Of(code).IsRetryable,
+        };
 
     private async Task RunRoundAsync(string database)
     {
