@@ -846,8 +846,6 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         if (_session.IsLost && request.Key is not null && (!_isLostInAllAttempts || _isLostAtCommit))
         {
             // An attempt that still has the transaction refuses this BEGIN. If it succeeded here, the next writes would have two keys.
-            // A node of version 0.5 accepts it, so its key needs a tombstone.
-            NoteUnused(request.StatementKey, failure: null, request);
             return (null, UnknownOutcome ?? _loss);
         }
 
