@@ -63,6 +63,16 @@ internal static class ClusterNodeExtensions
             node.Reads,
             node.Recorder,
             node.Writes,
-            node.Transactions
+            new(
+                node.Topology,
+                node.Timeouts,
+                node.Position,
+                node.Transactions,
+                new(node.Topology),
+                // A stream keeps its transaction itself, so these are not used.
+                store: null!,
+                seal: null!,
+                runtime: null!
+            )
         );
 }

@@ -1,11 +1,10 @@
 using DistDb.Master;
+using DistDb.Node.Api.Sessions;
 using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Reads;
-using DistDb.Node.Lanes.Transactions;
 using DistDb.Node.Raft;
 using DistDb.Node.Requests.Reads;
-using DistDb.Node.Requests.Transactions;
 using DistDb.Node.Requests.Writes;
 
 namespace DistDb.Node.Api.Hrana;
@@ -23,7 +22,7 @@ internal sealed class HranaBackend(
     ReadService reads,
     ReadRecorder recorder,
     WriteService writes,
-    TransactionRegistry transactions
+    TransactionService transactions
 )
 {
     /// <summary>This node.</summary>
@@ -35,8 +34,7 @@ internal sealed class HranaBackend(
     /// <summary>Decides whether a client is still accepted.</summary>
     public Authority Authority => authority;
 
-    /// <inheritdoc cref="TransactionRegistry.IsClosed"/>
-    public bool IsStopping => transactions.IsClosed;
+    public TransactionService Transactions => transactions;
 
     /// <summary>Explains a rejected schema change.</summary>
     public SchemaGate Schema { get; } = new(topology);
@@ -75,7 +73,4 @@ internal sealed class HranaBackend(
     /// <summary>Replicates a write outside of a transaction.</summary>
     public Task<WriteResult> WriteAsync(WriteCommand write, HranaRequest request) =>
         writes.WriteAsync(write, Timeout, request.Memory, request.Cancellation);
-
-    /// <inheritdoc cref="TransactionRegistry.Open"/>
-    public Transaction? OpenTransaction(TransactionOptions options, out Failure? failure) => transactions.Open(options, out failure);
 }

@@ -151,7 +151,7 @@ internal static class HranaEndpoints
                 kept = null;
             }
 
-            if (backend.IsStopping && kept is null && baton.Transaction != SessionState.InTransaction)
+            if (backend.Transactions.IsClosed && kept is null && baton.Transaction != SessionState.InTransaction)
             {
                 // If only its BEGIN failed, the rest of a pipeline would be committed statement by statement. And a proxy can repeat this.
                 throw new RequestRejectedException(NodeAvailability.Stopping);

@@ -865,7 +865,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return (null, unsettled);
         }
 
-        var transaction = backend.OpenTransaction(
+        var (transaction, failure) = await backend.Transactions.BeginAsync(
             new()
             {
                 Database = Database.Value,
@@ -879,9 +879,10 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
                 AsOf = AsOf,
                 WithoutForeignKeys = _session.Settings.HasFlag(SessionSettings.WithoutForeignKeys),
             },
-            out var failure
+            backend.Timeout,
+            isStatementNext: false,
+            request.Cancellation
         );
-        failure ??= await transaction!.BeginAsync(backend.Timeout, request.Cancellation);
         if (failure is not null)
         {
             return (null, failure);
@@ -901,18 +902,15 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return (null, unused);
         }
 
-        _ = request.Access.BeginChange();
-        var result = await _transaction!.CommitAsync(_commitKey ?? request.Key, backend.Timeout, request.Cancellation);
-        if (
-            _transaction.Options.MayRenumberRows
-            && result is WriteResult.Done done
-            && StatementResult.CountersAfter(done.Results) is { } final
-        )
-        {
-            _counters = _counters with { LastInsertRowid = final.LastInsertRowid };
-        }
-
-        if (_transaction.IsOver)
+        (var result, _counters) = await TransactionService.CommitAsync(
+            _transaction!,
+            _commitKey ?? request.Key,
+            _counters,
+            request.Access,
+            backend.Timeout,
+            request.Cancellation
+        );
+        if (_transaction!.IsOver)
         {
             DropTransaction();
             _session.Ended(isFailedCommit: result is WriteResult.NotDone);

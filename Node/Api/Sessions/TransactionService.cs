@@ -41,8 +41,8 @@ internal sealed record TransactionOutcome(string State, Failure? Failure = null)
 }
 
 /// <summary>
-/// Begins interactive transactions and executes their steps. The JSON API and the calls of the .NET provider both use this class, so that
-/// they behave alike. Thread safe.
+/// Begins and commits the interactive transactions of all three protocols, so that they behave alike. For the JSON API and the calls of the
+/// .NET provider, it also keeps them and executes their steps. Thread safe.
 /// </summary>
 internal sealed class TransactionService(
     ClusterTopology topology,
@@ -55,6 +55,9 @@ internal sealed class TransactionService(
     NodeRuntime runtime
 )
 {
+    /// <inheritdoc cref="TransactionRegistry.IsClosed"/>
+    public bool IsClosed => registry.IsClosed;
+
     /// <summary>
     /// Begins a transaction without executing its statements. If its client does not receive the id, the caller must dispose the
     /// transaction, because the client cannot end it.
@@ -78,20 +81,49 @@ internal sealed class TransactionService(
             );
         }
 
-        var transaction = registry.Open(options, out var failure) ?? throw new RequestRejectedException(failure!);
+        var limit = timeouts.Of(steps.Timeout, options.Token);
+        var (transaction, failure) = await BeginAsync(options, limit, isStatementNext: steps.Statements.Count > 0, cancellation);
+        var kept = new KeptTransaction(transaction ?? throw new RequestRejectedException(failure!));
+        store.Keep(kept);
+        return (kept, seal.Write(new(topology.Self, kept.Id, 0)));
+    }
+
+    /// <summary>Begins a transaction that the caller keeps and disposes. Returns it, or why it has not begun.</summary>
+    public async Task<(Transaction? Transaction, Failure? Failure)> BeginAsync(
+        TransactionOptions options,
+        TimeSpan limit,
+        bool isStatementNext,
+        CancellationToken cancellation
+    )
+    {
+        var transaction = registry.Open(options, out var failure);
         try
         {
-            var limit = timeouts.Of(steps.Timeout, options.Token);
-            failure = await transaction.BeginAsync(limit, isStatementNext: steps.Statements.Count > 0, cancellation);
-            var kept = failure is null ? new KeptTransaction(transaction) : throw new RequestRejectedException(failure);
-            store.Keep(kept);
-            return (kept, seal.Write(new(topology.Self, kept.Id, 0)));
+            failure ??= await transaction!.BeginAsync(limit, isStatementNext, cancellation);
+            return (failure is null ? transaction : null, failure);
         }
         catch
         {
-            transaction.Dispose();
+            transaction!.Dispose();
             throw;
         }
+    }
+
+    /// <summary>Commits a transaction. Returns the client's counters too, because its rows may have got other ids than at first.</summary>
+    public static async Task<(WriteResult Result, SessionCounters Counters)> CommitAsync(
+        Transaction transaction,
+        string? key,
+        SessionCounters counters,
+        ClientAccess access,
+        TimeSpan limit,
+        CancellationToken cancellation
+    )
+    {
+        _ = access.BeginChange();
+        var result = await transaction.CommitAsync(key, limit, cancellation);
+        var final =
+            transaction.Options.MayRenumberRows && result is WriteResult.Done done ? StatementResult.CountersAfter(done.Results) : null;
+        return (result, final is null ? counters : counters with { LastInsertRowid = final.LastInsertRowid });
     }
 
     /// <summary>Reads the id that a client has sent. If it names another node, the caller forwards the request there.</summary>
@@ -268,22 +300,10 @@ internal sealed class TransactionService(
             return null;
         }
 
-        _ = access.BeginChange();
-
         // Wait even if the client disconnects, because a repeated commit must get this result.
-        var result = await transaction.CommitAsync(steps.Id, timeouts.Of(steps.Timeout, transaction.Options.Token), CancellationToken.None);
-        if (result is WriteResult.NotDone { Failure: var failure })
-        {
-            return new(StateOf(transaction), failure);
-        }
-
-        if (transaction.Options.MayRenumberRows && StatementResult.CountersAfter(((WriteResult.Done)result).Results) is { } final)
-        {
-            // Its rows may have got other ids than at first.
-            kept.Counters = kept.Counters with { LastInsertRowid = final.LastInsertRowid };
-        }
-
-        return null;
+        var limit = timeouts.Of(steps.Timeout, transaction.Options.Token);
+        (var result, kept.Counters) = await CommitAsync(transaction, steps.Id, kept.Counters, access, limit, CancellationToken.None);
+        return result is WriteResult.NotDone { Failure: var failure } ? new(StateOf(transaction), failure) : null;
     }
 
     /// <summary>Checks the options that a client has asked for, limits their duration, and adds the client.</summary>
