@@ -161,7 +161,7 @@ internal static class HranaEndpoints
                 ?? new(backend, store, database, request.Access.Token, baton)
                 {
                     UnknownOutcome = unknown,
-                    MayLackTexts = request.MayCommitElsewhere && baton.Kept is not null,
+                    Texts = { MayLackSome = request.MayCommitElsewhere && baton.Kept is not null },
                 };
             using var exchange = new Exchange(context, body, stream, request, seal);
             if (kept is null && baton.Transaction == SessionState.InTransaction)
@@ -389,7 +389,7 @@ internal static class HranaEndpoints
                 );
                 return new(refusal is null ? null : request.Keep(refusal));
             case "close_sql":
-                stream.CloseSql(SqlIdOf(item));
+                stream.Texts.Close(SqlIdOf(item));
                 return default;
             case "get_autocommit":
                 return new(null, IsAutocommit: stream.IsAutocommit);

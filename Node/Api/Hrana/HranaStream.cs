@@ -22,10 +22,6 @@ namespace DistDb.Node.Api.Hrana;
 internal sealed class HranaStream(HranaBackend backend, StreamStore store, DatabaseName database, StoredToken? token, Baton baton)
     : IDisposable
 {
-    /// <summary>The same limit as in libSQL's server.</summary>
-    private const int StoredTextsMax = 50;
-    private const int StoredTextLengthMax = 5000;
-
     /// <summary>Only the client knows whether it has sent a COMMIT whose response was lost.</summary>
     private static readonly Failure _ended = new(
         FailureCode.TransactionLost,
@@ -50,31 +46,17 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             + "changed; to try it again, use a new key."
     );
 
-    private static readonly Failure _textLost = new(
-        FailureCode.OutcomeUnknown,
-        "This request uses a stored SQL text that the node has lost or could not store, but another attempt of the request may have "
-            + "executed it. Send the request again with the same Idempotency-Key, and with \"sql\" instead of \"sql_id\" in its "
-            + "statements. Keep all of its items, including store_sql, because a write is recognized by its position."
-    );
-
     private static readonly HranaFailure _abandoned = new(
         "bad_request",
         "This request begins a transaction, but closes its connection without COMMIT or ROLLBACK, so later calls would run outside of the "
             + "transaction. It was rolled back. Use the client's transaction() or batch(), or send the whole transaction in one request."
     );
 
-    private readonly Dictionary<int, string> _stored = [];
     private readonly SqlSession _session = new(baton.Settings, baton.Transaction) { CommitEndsLoss = true, KeepsContext = true };
     private Transaction? _transaction;
 
     // Whether the last transaction has begun in the current request.
     private bool _hasJustBegun;
-
-    // Whether a stored text may begin or end a transaction. An attempt without that text cannot tell where the transaction ends.
-    private bool _storesBoundary = baton.StoresBoundary;
-
-    // Whether the current request uses a text that only another attempt may have.
-    private bool _lacksText;
 
     // Why the client's transaction was lost, if it was.
     private Failure _loss = _ended;
@@ -101,6 +83,8 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
     public StoredToken? Token { get; } = token;
 
+    public StoredTexts Texts { get; } = new(store.StoredChars, token?.Share, baton.StoresBoundary);
+
     /// <summary>The number of responses so far. Only the baton with this number continues its transaction.</summary>
     public int Sequence { get; set; }
 
@@ -120,9 +104,6 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
     /// <summary>Whether another attempt of the current request may have committed the transaction that is lost here.</summary>
     public bool MayBeCommitted => UnknownOutcome is not null || (_session.IsLost && ReferenceEquals(_loss, _committedEarlier));
-
-    /// <summary>Whether another attempt of the current request may have stored texts that this attempt does not have.</summary>
-    public bool MayLackTexts { get; set; }
 
     /// <summary>The creation of its database. Like a SQLite connection, it never changes to a later database with the same name.</summary>
     private long? AsOf => _asOf ??= backend.Authority.CreationOf(Database.Value);
@@ -163,9 +144,9 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     public Baton Suspend()
     {
         (_commitKey, _isLostAtCommit, _isLostInAllAttempts) = (null, false, _session.State == SessionState.LossReported);
-        (MayLackTexts, _lacksText, _storesBoundary) = (false, false, _storesBoundary && _stored.Count > 0);
+        Texts.EndRequest();
         _hasJustBegun = false;
-        var isKept = _transaction is not null || _stored.Count > 0;
+        var isKept = _transaction is not null || !Texts.IsEmpty;
         var next = new Baton(
             _session.State,
             _session.Settings,
@@ -176,7 +157,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         {
             AsOf = AsOf,
             TotalChanges = _totalChanges,
-            StoresBoundary = _storesBoundary || (isKept && _session.HasBegunWithSavepoint),
+            StoresBoundary = Texts.HasBoundary || (isKept && _session.HasBegunWithSavepoint),
         };
         if (isKept)
         {
@@ -199,72 +180,25 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     public void Dispose()
     {
         Reset();
-        store.StoredChars.GiveBack(Token?.Share, _stored.Values.Sum(s => s.Length));
-        _stored.Clear();
+        Texts.Clear();
     }
 
-    /// <summary>Stores a text for later statements.</summary>
-    /// <param name="mayCommitElsewhere">
-    /// Whether another attempt may commit writes. It may have room for a text that is refused here.
-    /// </param>
-    public HranaFailure? StoreSql(int id, string sql, bool mayCommitElsewhere = false)
-    {
-        if (UnknownOutcome is not null)
-        {
-            // Otherwise the node would keep the stream, and with it the unknown outcome.
-            return HranaFailure.Of(UnknownOutcome);
-        }
-
-        CloseSql(id);
-        var fits = sql.Length <= StoredTextLengthMax;
-        _storesBoundary |= fits && StatementSplitter.Split(sql).Any(statement => IsBoundary(new(statement.Text)));
-        if (!fits || !store.StoredChars.TryTake(Token?.Share, sql.Length))
-        {
-            MayLackTexts |= fits && mayCommitElsewhere;
-            return new(
-                "SQL_STORE_TOO_LARGE",
-                $"The SQL text exceeds the limit of {StoredTextLengthMax} characters, the node's limit for all "
-                    + $"streams, {SharedLimit.OrShare}. Send it with the statement instead."
-            );
-        }
-
-        if (_stored.Count >= StoredTextsMax)
-        {
-            MayLackTexts |= mayCommitElsewhere;
-            store.StoredChars.GiveBack(Token?.Share, sql.Length);
-            return new("SQL_STORE_TOO_MANY", $"A stream can store at most {StoredTextsMax} SQL texts; remove some with close_sql.");
-        }
-
-        _stored[id] = sql;
-        return null;
-    }
-
-    public void CloseSql(int id)
-    {
-        if (_stored.Remove(id, out var sql))
-        {
-            store.StoredChars.GiveBack(Token?.Share, sql.Length);
-        }
-    }
+    /// <summary>Stores a text, unless the outcome is unknown. The node would then keep the stream, and with it that outcome.</summary>
+    public HranaFailure? StoreSql(int id, string sql, bool mayCommitElsewhere = false) =>
+        UnknownOutcome is null ? Texts.Store(id, sql, mayCommitElsewhere) : HranaFailure.Of(UnknownOutcome);
 
     /// <summary>Returns a stored text; null if it is gone together with the transaction (<see cref="ReportMissingText"/>).</summary>
     /// <exception cref="HranaException">The id is unknown.</exception>
     /// <exception cref="RequestRejectedException">The text is gone, and another attempt may have committed it.</exception>
     public string? FindSql(int id)
     {
-        if (_stored.TryGetValue(id, out var sql) || UnknownOutcome is not null)
+        var sql = Texts.Find(id);
+        if (sql is not null || UnknownOutcome is not null)
         {
             return sql;
         }
 
-        // Without its text, a statement has a known outcome only inside the baton's transaction; see FindEarlierCommitAsync.
-        var isInBatonTransaction = _session.IsLost && IsOpenInAllAttempts && _commitKey is null && !_storesBoundary;
-        if (MayLackTexts && !isInBatonTransaction)
-        {
-            throw new RequestRejectedException(_textLost);
-        }
-
-        _lacksText |= MayLackTexts;
+        Texts.NoteMissing(isInBatonTransaction: _session.IsLost && IsOpenInAllAttempts && _commitKey is null);
         return _session.IsLost
             ? null
             : throw new HranaException(
@@ -327,7 +261,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
         var sql = statement.Statement.Sql;
         var (shape, transaction) = (new StatementShape(sql), _transaction);
-        RequireTextsAfter(shape, request);
+        Texts.RequireAllAfter(shape, request);
         var (key, isEnd) = (KeyOf(shape, request), EndsTransaction(shape));
         if (_commitKey is not null && shape.Control is { Verb: TransactionVerb.Savepoint, Name: var name } && _session.IsOutermost(name!))
         {
@@ -492,7 +426,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// <param name="isOpen">Whether the transaction is still open in an attempt that executes the statement.</param>
     private void Skip(StatementShape statement, HranaRequest request, ref bool isOpen)
     {
-        RequireTextsAfter(statement, request);
+        Texts.RequireAllAfter(statement, request);
         NoteUnused(KeyOf(statement, request, isSkipped: true, isOpen), failure: null, request);
         (_mayDiffer, isOpen) = (true, isOpen && !EndsTransaction(statement));
     }
@@ -556,22 +490,6 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     private bool EndsTransaction(StatementShape statement) =>
         statement.Control is { Verb: TransactionVerb.Commit or TransactionVerb.Rollback }
         || (statement.Control is { Verb: TransactionVerb.Release } release && (_session.IsLost || _session.IsOutermost(release.Name!)));
-
-    /// <summary>Whether a statement ends a transaction that has begun with BEGIN, or replaces it after its loss.</summary>
-    private static bool IsBoundary(StatementShape statement) =>
-        statement.Control?.Verb is TransactionVerb.Begin or TransactionVerb.Commit or TransactionVerb.Rollback;
-
-    /// <summary>
-    /// Stops an attempt that lacks a text at the end of the baton's transaction. It cannot know which of the later statements an attempt
-    /// with all texts executes.
-    /// </summary>
-    private void RequireTextsAfter(StatementShape statement, HranaRequest request)
-    {
-        if (_lacksText && IsBoundary(statement) && (request.HasMore || request.HasLaterItems))
-        {
-            throw new RequestRejectedException(_textLost);
-        }
-    }
 
     private void NoteUnused(string? key, Failure? failure, HranaRequest request)
     {
