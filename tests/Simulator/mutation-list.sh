@@ -27,7 +27,7 @@ mutate ready-without-vote 1 Requests/Readiness/NodeReadiness.cs '&& !availabilit
 mutate ready-while-behind 1 Requests/Readiness/NodeReadiness.cs '&& trips.AreInTime;' '&& (BUG || trips.AreInTime);'
 mutate read-joins-round 0 Cluster/Consensus/ReadIndexBatcher.cs '(waiter, _round + 1,' '(waiter, BUG ? _round : _round + 1,'
 mutate refusal-without-tombstone 23 ../Clients/Data/Routing/Cluster.cs 'await AttemptAsync(KeyTombstone(' 'if (!BUG) @'
-mutate failed-key-unused 5 Api/Hrana/UnusedKeys.cs 'key is not null && _keys' '!BUG && @'
+mutate failed-key-unused 5 Api/Hrana/StreamKeys.cs 'key is not null && _keys' '!BUG && @'
 mutate page-not-checked 1 Engine/Native/CountedVfs.cs 'return isUnwritten ||' '@ BUG ||'
 
 # Broken rules of leases.

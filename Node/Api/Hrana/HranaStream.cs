@@ -16,11 +16,7 @@ namespace DistDb.Node.Api.Hrana;
 /// A client's stream, which performs the steps of a <see cref="SqlSession"/>. While it has a transaction or stored texts, it belongs to one
 /// node, and only one request uses it at a time. Otherwise each request creates it from its <see cref="Baton"/>.
 /// </summary>
-/// <param name="store">Limits the stored texts of all streams.</param>
-/// <param name="token">The client's token, or null.</param>
-/// <param name="baton">The state to continue from. A transaction that was open there is lost.</param>
-internal sealed class HranaStream(HranaBackend backend, StreamStore store, DatabaseName database, StoredToken? token, Baton baton)
-    : IDisposable
+internal sealed class HranaStream : IDisposable
 {
     /// <summary>Only the client knows whether it has sent a COMMIT whose response was lost.</summary>
     private static readonly Failure _ended = new(
@@ -29,30 +25,17 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             + "an earlier COMMIT got no response. This statement was not executed; send ROLLBACK, and run the transaction again."
     );
 
-    private static readonly Failure _committedEarlier = new(
-        FailureCode.IdReused,
-        "An earlier attempt of this request has committed the transaction, and the results of its statements are lost. Do not run it "
-            + "again. If this is a different request, it had no effect, and needs its own key."
-    );
-
-    private static readonly Failure _keyHasTombstone = new(
-        FailureCode.TransactionLost,
-        "The transaction was rolled back, because an earlier attempt of this request could not reach its node. Run it again."
-    );
-
-    private static readonly Failure _failedEarlier = new(
-        FailureCode.Conflict,
-        "This write failed or was skipped in an earlier attempt of this request, so retries do not execute it either. Nothing was "
-            + "changed; to try it again, use a new key."
-    );
-
     private static readonly HranaFailure _abandoned = new(
         "bad_request",
         "This request begins a transaction, but closes its connection without COMMIT or ROLLBACK, so later calls would run outside of the "
             + "transaction. It was rolled back. Use the client's transaction() or batch(), or send the whole transaction in one request."
     );
 
-    private readonly SqlSession _session = new(baton.Settings, baton.Transaction) { CommitEndsLoss = true, KeepsContext = true };
+    private readonly HranaBackend _backend;
+    private readonly StreamStore _store;
+    private readonly SqlSession _session;
+    private readonly StreamDatabase _database;
+    private readonly StreamKeys _keys;
     private Transaction? _transaction;
 
     // Whether the last transaction has begun in the current request.
@@ -61,29 +44,29 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     // Why the client's transaction was lost, if it was.
     private Failure _loss = _ended;
 
-    // The key for the commit of a transaction that has begun in the current request; otherwise null.
-    private string? _commitKey;
+    private LogIndex _seen;
+    private SessionCounters _counters;
+    private long _totalChanges;
 
-    // Whether a statement of that transaction has failed or was skipped. If it then commits nothing, another attempt still could.
-    private bool _mayDiffer;
-
-    // Whether the transaction is still lost after a COMMIT or RELEASE of the current request.
-    private bool _isLostAtCommit;
-
-    // Whether an earlier response has reported the loss, and no BEGIN has followed. Then every attempt of the request finds it lost.
-    private bool _isLostInAllAttempts = baton.Transaction == SessionState.LossReported;
-    private LogIndex _seen = baton.Index;
-    private long? _asOf = baton.AsOf;
-    private SessionCounters _counters = baton.Counters;
-    private long _totalChanges = baton.TotalChanges;
+    /// <param name="token">The client's token, or null.</param>
+    /// <param name="baton">The state to continue from. A transaction that was open there is lost.</param>
+    public HranaStream(HranaBackend backend, StreamStore store, DatabaseName database, StoredToken? token, Baton baton)
+    {
+        (_backend, _store, Database, Token) = (backend, store, database, token);
+        (_seen, _counters, _totalChanges) = (baton.Index, baton.Counters, baton.TotalChanges);
+        _session = new(baton.Settings, baton.Transaction) { CommitEndsLoss = true, KeepsContext = true };
+        _database = new(backend, database, _session, baton.AsOf);
+        Texts = new(store.StoredChars, token?.Share, baton.StoresBoundary);
+        _keys = new(_database, _session, Texts);
+    }
 
     public Guid Id { get; } = Guid.NewGuid();
 
-    public DatabaseName Database { get; } = database;
+    public DatabaseName Database { get; }
 
-    public StoredToken? Token { get; } = token;
+    public StoredToken? Token { get; }
 
-    public StoredTexts Texts { get; } = new(store.StoredChars, token?.Share, baton.StoresBoundary);
+    public StoredTexts Texts { get; }
 
     /// <summary>The number of responses so far. Only the baton with this number continues its transaction.</summary>
     public int Sequence { get; set; }
@@ -103,30 +86,19 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     public Failure? UnknownOutcome { get; set; }
 
     /// <summary>Whether another attempt of the current request may have committed the transaction that is lost here.</summary>
-    public bool MayBeCommitted => UnknownOutcome is not null || (_session.IsLost && ReferenceEquals(_loss, _committedEarlier));
+    public bool MayBeCommitted => UnknownOutcome is not null || (_session.IsLost && ReferenceEquals(_loss, StreamKeys.CommittedEarlier));
 
-    /// <summary>The creation of its database. Like a SQLite connection, it never changes to a later database with the same name.</summary>
-    private long? AsOf => _asOf ??= backend.Authority.CreationOf(Database.Value);
-
-    /// <summary>
-    /// Whether the next statement belongs to a transaction in every attempt of the request. If a commit has left the transaction lost here,
-    /// it may have ended it in another attempt, which then executes the following writes on their own.
-    /// </summary>
-    private bool IsOpenInAllAttempts => !IsAutocommit && !(_session.IsLost && _isLostAtCommit);
-
-    private UnusedKeys Unused => field ??= new(WriteTombstoneAsync);
-
-    /// <summary>Makes the errors of a request final; see <see cref="UnusedKeys"/>. Call it after the last statement.</summary>
+    /// <summary>Makes the errors of a request final; see <see cref="StreamKeys"/>. Call it after the last statement.</summary>
     /// <exception cref="RequestRejectedException">That is not possible now.</exception>
     public Task SettleAsync(HranaRequest request)
     {
-        if (Unused.IsTombstoneDue && _transaction is { Options.Mode: not TransactionMode.ReadOnly })
+        if (_keys.IsTombstoneDue && _transaction is { Options.Mode: not TransactionMode.ReadOnly })
         {
             // Its end was skipped after an error. It may have the write lock, for which the tombstone would wait.
             Lose(_ended, isReported: true);
         }
 
-        return Unused.EndAsync(request);
+        return _keys.EndAsync(request);
     }
 
     /// <summary>
@@ -143,25 +115,24 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// <summary>Ends a request, and returns the next baton. The store keeps the stream if the baton is not sufficient.</summary>
     public Baton Suspend()
     {
-        (_commitKey, _isLostAtCommit, _isLostInAllAttempts) = (null, false, _session.State == SessionState.LossReported);
         Texts.EndRequest();
         _hasJustBegun = false;
         var isKept = _transaction is not null || !Texts.IsEmpty;
         var next = new Baton(
             _session.State,
             _session.Settings,
-            LogIndex.Max(_seen, backend.AcknowledgedOf(Database.Value)),
+            LogIndex.Max(_seen, _backend.AcknowledgedOf(Database.Value)),
             UnknownOutcome is null ? _counters : SessionCounters.Unknown,
-            isKept ? new(backend.Self, Id, ++Sequence) : null
+            isKept ? new(_backend.Self, Id, ++Sequence) : null
         )
         {
-            AsOf = AsOf,
+            AsOf = _database.AsOf,
             TotalChanges = _totalChanges,
             StoresBoundary = Texts.HasBoundary || (isKept && _session.HasBegunWithSavepoint),
         };
         if (isKept)
         {
-            store.Keep(this);
+            _store.Keep(this);
         }
 
         return next;
@@ -198,7 +169,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return sql;
         }
 
-        Texts.NoteMissing(isInBatonTransaction: _session.IsLost && IsOpenInAllAttempts && _commitKey is null);
+        Texts.NoteMissing(_keys.IsInLostBatonTransaction);
         return _session.IsLost
             ? null
             : throw new HranaException(
@@ -210,7 +181,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     public HranaFailure ReportMissingText(HranaRequest request)
     {
         var failure = UnknownOutcome ?? _loss;
-        NoteUnused(key: null, failure, request);
+        _keys.NoteUnused(key: null, failure, request);
         return request.Keep(HranaFailure.Of(failure));
     }
 
@@ -225,18 +196,18 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return;
         }
 
-        var result = await WriteTombstoneAsync(request.Key!, request);
+        var result = await _database.WriteTombstoneAsync(request.Key!, request);
         if (result is WriteResult.NotDone { Failure: var failure })
         {
             var isCommitted = failure.Code == FailureCode.IdReused;
             if (isCommitted && await CatchUpAsync(request with { Consistency = default }, isStrong: true) is null)
             {
-                (_loss, _counters) = (_committedEarlier, SessionCounters.Unknown);
+                (_loss, _counters) = (StreamKeys.CommittedEarlier, SessionCounters.Unknown);
                 return;
             }
 
             UnknownOutcome = isCommitted
-                ? _committedEarlier
+                ? StreamKeys.CommittedEarlier
                 : new(
                     FailureCode.OutcomeUnknown,
                     "The transaction has ended, and this node cannot find out whether an earlier attempt has committed it. Check before "
@@ -262,12 +233,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         var sql = statement.Statement.Sql;
         var (shape, transaction) = (new StatementShape(sql), _transaction);
         Texts.RequireAllAfter(shape, request);
-        var (key, isEnd) = (KeyOf(shape, request), EndsTransaction(shape));
-        if (_commitKey is not null && shape.Control is { Verb: TransactionVerb.Savepoint, Name: var name } && _session.IsOutermost(name!))
-        {
-            throw RepeatableBatch.RefuseRepeatedSavepoint();
-        }
-
+        var (key, isEnd) = _keys.Expect(shape, request);
         var counters = _counters.For(shape, _totalChanges);
         var (result, failure) = await RunAsync(statement.Statement with { Counters = counters }, shape, request);
         _counters = result?.Counters ?? failure?.Counters ?? _counters;
@@ -277,17 +243,16 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return new HranaOutcome(result, null);
         }
 
-        NoteUnused(key, failure, request);
-        _mayDiffer = true;
         if (request.Key is not null && MovesBoundary(failure, shape, transaction))
         {
-            // A BEGIN that has failed here may succeed in another attempt, so the COMMIT of its transaction must get a tombstone.
-            _commitKey = transaction is null ? KeyOf(shape, request, isSkipped: true, isOpen: false) : _commitKey;
             Lose(failure, isReported: true);
+            if (transaction is null)
+            {
+                _keys.NoteBegin(shape.Control!.Mode, request);
+            }
         }
 
-        _isLostAtCommit |= isEnd;
-
+        _keys.NoteFailure(key, isEnd, failure, request);
         if (failure.Code == FailureCode.Unauthorized)
         {
             // Clients recognize the end of their token only by the status of the whole request. Clients/JavaScript looks for this text.
@@ -298,7 +263,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         if (failure.Code == FailureCode.NotMaster)
         {
             // The leader does not know how the client reaches the master.
-            failure = backend.Schema.Refusal(IsAutocommit ? null : "roll back, and begin the transaction there");
+            failure = _backend.Schema.Refusal(IsAutocommit ? null : "roll back, and begin the transaction there");
         }
 
         return request.Keep(HranaFailure.Of(failure, sql));
@@ -309,7 +274,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     public async Task<IReadOnlyList<HranaOutcome>> ExecuteAsync(IReadOnlyList<HranaStep> steps, HranaRequest request)
     {
         RepeatableBatch.Require(steps, request);
-        var (outcomes, isOpen) = (new List<HranaOutcome>(), IsOpenInAllAttempts);
+        var (outcomes, isOpen) = (new List<HranaOutcome>(), _keys.IsOpenInAllAttempts);
         while (outcomes.Count < steps.Count)
         {
             var step = steps[outcomes.Count];
@@ -328,12 +293,12 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             if (holds)
             {
                 outcomes.Add(await ExecuteAsync(step.Statement, next));
-                isOpen = IsOpenInAllAttempts;
+                isOpen = _keys.IsOpenInAllAttempts;
             }
             else
             {
                 outcomes.Add(default);
-                Skip(step.Shape, next, ref isOpen);
+                _keys.Skip(step.Shape, next, ref isOpen);
             }
         }
 
@@ -356,7 +321,11 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             {
                 if (hasNext && request.Key is not null)
                 {
-                    SkipRest(new(statement.Statement.Sql), StatementSplitter.Split(sql).Select(s => s.Text).Index().Skip(i + 1), request);
+                    _keys.SkipRest(
+                        new(statement.Statement.Sql),
+                        StatementSplitter.Split(sql).Select(s => s.Text).Index().Skip(i + 1),
+                        request
+                    );
                 }
 
                 return failure;
@@ -386,13 +355,13 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return new ReadOutcome.Failed(behind);
         }
 
-        var asOf = AsOf;
+        var asOf = _database.AsOf;
         var described = await (
             _transaction is null
-                ? backend.DescribeAsync(Database.Value, sql, request)
-                : _transaction.DescribeAsync(new(sql, StatementParameters.None), backend.Timeout, request.Memory, request.Cancellation)
+                ? _backend.DescribeAsync(Database.Value, sql, request)
+                : _transaction.DescribeAsync(new(sql, StatementParameters.None), _backend.Timeout, request.Memory, request.Cancellation)
         );
-        return backend.Authority.Check(request.Access.Caller, Database.Value, asOf) is { } refusal
+        return _backend.Authority.Check(request.Access.Caller, Database.Value, asOf) is { } refusal
             ? new ReadOutcome.Failed(refusal)
             : described;
     }
@@ -408,118 +377,6 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             ? IsAutocommit && statement.Control?.Verb is TransactionVerb.Begin or TransactionVerb.Savepoint
             : failure.Code == FailureCode.Constraint && (transaction.IsOver || statement.Control is not null);
 
-    /// <summary>The key that a statement would use up if it succeeded now; null if there is none.</summary>
-    /// <param name="isSkipped">Whether it is not executed. Then BEGIN stands for its whole transaction.</param>
-    /// <param name="isOpen">Whether a transaction is open before it; null if it is the stream's next statement.</param>
-    private string? KeyOf(StatementShape statement, HranaRequest request, bool isSkipped = false, bool? isOpen = null) =>
-        (isOpen ?? IsOpenInAllAttempts, statement.Control) switch
-        {
-            _ when request.Key is null => null,
-            (false, null) => statement is { IsOfSession: false, IsRead: false } ? request.StatementKey : null,
-            (false, { Verb: TransactionVerb.Begin or TransactionVerb.Savepoint, Mode: not TransactionMode.ReadOnly })
-                when isSkipped || _session.IsLost => request.StatementKey,
-            (true, { Verb: not TransactionVerb.Rollback }) when EndsTransaction(statement) => _commitKey,
-            _ => null,
-        };
-
-    /// <summary>Takes note of a statement that this attempt does not execute.</summary>
-    /// <param name="isOpen">Whether the transaction is still open in an attempt that executes the statement.</param>
-    private void Skip(StatementShape statement, HranaRequest request, ref bool isOpen)
-    {
-        Texts.RequireAllAfter(statement, request);
-        NoteUnused(KeyOf(statement, request, isSkipped: true, isOpen), failure: null, request);
-        (_mayDiffer, isOpen) = (true, isOpen && !EndsTransaction(statement));
-    }
-
-    /// <summary>
-    /// Skips the rest of a script. Another attempt may get past the failed statement, so a tombstone must stop it at its next write or
-    /// commit. A transaction that only reads or rolls back never checks its key, so it gets no tombstone, and the search continues.
-    /// </summary>
-    private void SkipRest(StatementShape failed, IEnumerable<(int Index, string Sql)> rest, HranaRequest request)
-    {
-        var (isOpen, isStopped) = (IsOpenInAllAttempts, IsWrite(failed));
-
-        // The skipped transaction that contains the current statement.
-        (TransactionControl Begin, string? Key, bool MayWrite)? later = null;
-        foreach (var (index, sql) in rest)
-        {
-            var shape = new StatementShape(sql);
-            var key = isStopped ? null : KeyOf(shape, request.At(index), isSkipped: true, isOpen: false);
-            switch (later, shape.Control)
-            {
-                case var _ when isOpen:
-                    Skip(shape, request.At(index), ref isOpen);
-                    break;
-                case (null, { Verb: TransactionVerb.Begin or TransactionVerb.Savepoint } begin):
-                    later = (begin, key, MayWrite: false);
-                    break;
-                case (null, _):
-                    NoteUnused(key, failure: null, request);
-                    break;
-                case (_, { Verb: TransactionVerb.Rollback }):
-                    later = null;
-                    break;
-                case (_, { Verb: TransactionVerb.Commit })
-                or ({ Begin.Verb: TransactionVerb.Savepoint }, { Verb: TransactionVerb.Release }):
-                    // After the release of another savepoint, the transaction may continue and still write.
-                    var mayContinue = shape.Control is { Verb: TransactionVerb.Release, Name: var name } && name != later.Value.Begin.Name;
-                    NoteUnused(later.Value.MayWrite || mayContinue ? later.Value.Key : null, failure: null, request);
-                    later = null;
-                    break;
-                case ({ } transaction, _) when shape is { IsOfSession: false, IsRead: false }:
-                    later = transaction with { MayWrite = true };
-                    break;
-            }
-
-            if (isStopped && shape.Control?.Verb == TransactionVerb.Commit)
-            {
-                // No later rollback can undo the write at which all attempts stop.
-                return;
-            }
-
-            var undoes = shape.Control?.Verb is TransactionVerb.Rollback or TransactionVerb.RollbackTo;
-            isStopped = !undoes && (isStopped || IsWrite(shape));
-        }
-
-        static bool IsWrite(StatementShape statement) => !statement.IsOfSession && WriteSyntax.IsWrite(statement);
-    }
-
-    /// <summary>
-    /// Whether a statement may end the transaction. A lost one may have forgotten its savepoints, so any RELEASE may end it.
-    /// </summary>
-    private bool EndsTransaction(StatementShape statement) =>
-        statement.Control is { Verb: TransactionVerb.Commit or TransactionVerb.Rollback }
-        || (statement.Control is { Verb: TransactionVerb.Release } release && (_session.IsLost || _session.IsOutermost(release.Name!)));
-
-    private void NoteUnused(string? key, Failure? failure, HranaRequest request)
-    {
-        if (request.MayCommitElsewhere)
-        {
-            Unused.Add(key, failure);
-        }
-    }
-
-    /// <summary>Sends a write without changes. If it succeeds, no other write with its key ever will.</summary>
-    private Task<WriteResult> WriteTombstoneAsync(string key, HranaRequest request) =>
-        backend.WriteAsync(
-            NewWrite(request) with
-            {
-                Statements = [new("SELECT 1", StatementParameters.None)],
-                IsTransaction = true,
-                IdempotencyKey = key,
-            },
-            request
-        );
-
-    /// <summary>Finds out why a key is used up. Only a tombstone is taken for the repetition of a tombstone.</summary>
-    private async Task<Failure> ExplainUsedKeyAsync(string key, HranaRequest request) =>
-        await WriteTombstoneAsync(key, request) switch
-        {
-            WriteResult.NotDone { Failure.Code: FailureCode.IdReused } => _committedEarlier,
-            WriteResult.NotDone { Failure: var failure } => failure,
-            _ => _failedEarlier,
-        };
-
     /// <summary>Sends a whole transaction as one write; see <see cref="SqlSession.FindWholeTransaction"/>.</summary>
     /// <returns>Null if it has failed without any effect.</returns>
     private async Task<IReadOnlyList<HranaOutcome>?> ExecuteWholeAsync(BatchTransaction whole, HranaRequest request)
@@ -530,7 +387,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         }
 
         var (preamble, counters) = (Preamble, _counters with { TotalChanges = null });
-        var write = NewWrite(request) with
+        var write = _database.NewWrite(request) with
         {
             Statements = [.. preamble, .. whole.Statements.Select((s, i) => s.Statement with { Counters = i == 0 ? counters : null })],
             IsTransaction = true,
@@ -551,7 +408,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             case WriteResult.NotDone { Failure: { Code: var code } failure }
                 when ErrorKind.Of(code).MayResend || code is FailureCode.IdReused or FailureCode.Moving or FailureCode.Moved:
                 // No statement is at fault, so there is none to find step by step, and the write may even be committed.
-                NoteUnused(request.StatementKey, failure, request);
+                _keys.NoteUnused(request.StatementKey, failure, request);
                 _session.Ended(isFailedCommit: true);
 
                 // The other steps are skipped. Clients that read the results in order see this error first.
@@ -585,7 +442,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         if (
             _session.IsLost
             && UnknownOutcome is null
-            && ReferenceEquals(_loss, _committedEarlier)
+            && ReferenceEquals(_loss, StreamKeys.CommittedEarlier)
             && shape.Control?.Verb == TransactionVerb.Commit
         )
         {
@@ -624,7 +481,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             case SessionStep.Commit:
                 return await CommitAsync(request);
             case SessionStep.RollBack:
-                NoteUnused(_mayDiffer ? _commitKey : null, failure: null, request);
+                _keys.NoteEndWithoutWrites(request);
                 DropTransaction();
                 _session.Ended();
                 return Nothing;
@@ -674,7 +531,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
     private async Task<StepOutcome> SendAsync(Statement statement, HranaRequest request)
     {
-        var outcome = await _transaction!.RunAsync(statement, backend.Timeout, request.Memory, request.Cancellation);
+        var outcome = await _transaction!.RunAsync(statement, _backend.Timeout, request.Memory, request.Cancellation);
         if (outcome is { IsOver: true, Failure.Code: FailureCode.Constraint })
         {
             // SQLite itself has rolled back the transaction (ON CONFLICT ROLLBACK), so the client is in autocommit mode.
@@ -700,7 +557,8 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     private void Lose(Failure loss, bool isReported)
     {
         DropTransaction();
-        (_loss, _isLostAtCommit, _isLostInAllAttempts) = (loss, false, false);
+        _loss = loss;
+        _keys.NoteLoss();
         _session.Lose(isReported);
     }
 
@@ -727,7 +585,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// <returns>Null, or why that is not possible.</returns>
     private async ValueTask<Failure?> CatchUpAsync(HranaRequest request, bool isStrong)
     {
-        var isBehind = _seen > backend.AcknowledgedOf(Database.Value);
+        var isBehind = _seen > _backend.AcknowledgedOf(Database.Value);
         if (!isBehind && !isStrong)
         {
             return null;
@@ -736,7 +594,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         // Waiting for the index itself would never end in a cluster that was restored to an earlier one. That a stream sees its own
         // writes must not depend on clocks.
         var consistency = new ReadConsistency { MayUseLease = request.Consistency.MayUseLease && !isBehind };
-        var failure = await backend.CatchUpAsync(Database.Value, consistency, request);
+        var failure = await _backend.CatchUpAsync(Database.Value, consistency, request);
         if (failure is null)
         {
             _seen = LogIndex.Zero;
@@ -747,7 +605,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             {
                 Detail =
                     isBehind
-                        ? $"This connection has seen newer data than node {backend.Self} has, and the node did not catch up in time. "
+                        ? $"This connection has seen newer data than node {_backend.Self} has, and the node did not catch up in time. "
                             + "Nothing was done; try again, or use another node."
                     : request.HasLevels ? $"{failure.Detail} For local reads, end this client's URL with /db/{Database.Value}/local/"
                     : $"{failure.Detail} This address has no other level, so send such reads to /query.",
@@ -761,13 +619,10 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         HranaRequest request
     )
     {
-        if (_session.IsLost && request.Key is not null && (!_isLostInAllAttempts || _isLostAtCommit))
+        if (!_keys.TryBegin(request))
         {
-            // An attempt that still has the transaction refuses this BEGIN. If it succeeded here, the next writes would have two keys.
             return (null, UnknownOutcome ?? _loss);
         }
-
-        _isLostInAllAttempts = false;
 
         // For other statements of a lost transaction, this node's state does not matter, so it was not checked yet.
         if (_session.IsLost && await FindRefusalAsync(shape, request) is { } refusal)
@@ -775,15 +630,13 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return (null, refusal);
         }
 
-        // Also if it fails, because the transaction's COMMIT must then get a tombstone.
-        var mayWrite = begin.Mode != TransactionMode.ReadOnly;
-        (_commitKey, _mayDiffer) = (mayWrite ? request.StatementKey : null, false);
-        if (_commitKey is not null && await Unused.WriteTombstonesAsync(request) is { } unsettled)
+        _keys.NoteBegin(begin.Mode, request);
+        if (request.Key is not null && begin.Mode != TransactionMode.ReadOnly && await _keys.WriteTombstonesAsync(request) is { } unsettled)
         {
             return (null, unsettled);
         }
 
-        var (transaction, failure) = await backend.Transactions.BeginAsync(
+        var (transaction, failure) = await _backend.Transactions.BeginAsync(
             new()
             {
                 Database = Database.Value,
@@ -794,10 +647,10 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
                 Client = request.Client,
                 Token = request.Access.Token,
                 RefusesLocalTime = request.Access.RefusesLocalTime,
-                AsOf = AsOf,
+                AsOf = _database.AsOf,
                 WithoutForeignKeys = _session.Settings.HasFlag(SessionSettings.WithoutForeignKeys),
             },
-            backend.Timeout,
+            _backend.Timeout,
             isStatementNext: false,
             request.Cancellation
         );
@@ -822,10 +675,10 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
         (var result, _counters) = await TransactionService.CommitAsync(
             _transaction!,
-            _commitKey ?? request.Key,
+            _keys.CommitKeyOf(request),
             _counters,
             request.Access,
-            backend.Timeout,
+            _backend.Timeout,
             request.Cancellation
         );
         if (_transaction!.IsOver)
@@ -834,23 +687,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             _session.Ended(isFailedCommit: result is WriteResult.NotDone);
         }
 
-        switch (result, _commitKey)
-        {
-            case (WriteResult.NotDone { Failure.Code: FailureCode.IdReused }, var key):
-                // Only one attempt can continue a baton's transaction. So its key was used by FindEarlierCommitAsync, not by a commit.
-                return (null, key is null ? _keyHasTombstone : await ExplainUsedKeyAsync(key, request));
-            case (WriteResult.NotDone { Failure: var failure }, _):
-                return (null, failure);
-            case (WriteResult.Done { Results: [] }, var key):
-                // A commit without writes uses no key.
-                NoteUnused(_mayDiffer ? key : null, failure: null, request);
-                break;
-            default:
-                _commitKey = null;
-                break;
-        }
-
-        return Nothing;
+        return await _keys.NoteCommitAsync(result, request) is { } failure ? (null, failure) : Nothing;
     }
 
     /// <summary>Executes a statement outside of a transaction.</summary>
@@ -860,7 +697,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         HranaRequest request
     )
     {
-        switch (await backend.QueryAsync(Database.Value, statement, AsOf, request))
+        switch (await _backend.QueryAsync(Database.Value, statement, _database.AsOf, request))
         {
             case QueryResult.Done { Rows: var rows }:
                 return (new(0, 0, rows), null);
@@ -877,14 +714,15 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         }
 
         var preamble = Preamble;
-        var write = NewWrite(request) with { Statements = [.. preamble, statement], IsTransaction = preamble.Count > 0 };
+        var write = _database.NewWrite(request) with { Statements = [.. preamble, statement], IsTransaction = preamble.Count > 0 };
         return await WriteAsync(write, request) switch
         {
             WriteResult.Done { Results: var results } => (results[^1], null),
 
             // After a tombstone, the statement cannot be committed. In a transaction, it most likely gets the same error as before.
             WriteResult.NotDone { Failure: var failure }
-                when request.Key is not null && (failure.Code == FailureCode.TooLarge || ReferenceEquals(failure, _failedEarlier)) =>
+                when request.Key is not null
+                    && (failure.Code == FailureCode.TooLarge || ReferenceEquals(failure, StreamKeys.FailedEarlier)) =>
                 await _session.RunAsTransactionAsync(
                     () => RunAsync(statement, shape, request),
                     sql => RunAsync(new(sql, StatementParameters.None), new(sql), request),
@@ -897,12 +735,12 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
     private async Task<WriteResult> WriteAsync(WriteCommand write, HranaRequest request)
     {
-        if (request.Key is not null && await Unused.WriteTombstonesAsync(request) is { } unsettled)
+        if (request.Key is not null && await _keys.WriteTombstonesAsync(request) is { } unsettled)
         {
             return new WriteResult.NotDone(unsettled);
         }
 
-        var result = await backend.WriteAsync(write, request);
+        var result = await _backend.WriteAsync(write, request);
         _counters = result switch
         {
             WriteResult.Done { Results: var results } => StatementResult.CountersAfter(results) ?? _counters,
@@ -913,26 +751,16 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         {
             // An earlier attempt has committed the same statements, but their results were forgotten, or it was an interactive transaction.
             WriteResult.Done { Results: var results } when results.Count < write.Statements.Count => new WriteResult.NotDone(
-                _committedEarlier
+                StreamKeys.CommittedEarlier
             ),
             WriteResult.NotDone { Failure.Code: FailureCode.IdReused } => new WriteResult.NotDone(
-                await ExplainUsedKeyAsync(write.IdempotencyKey!, request)
+                await _keys.ExplainUsedKeyAsync(write.IdempotencyKey!, request)
             ),
             _ => result,
         };
     }
 
     private IReadOnlyList<Statement> Preamble => [.. _session.Preamble.Select(sql => new Statement(sql, StatementParameters.None))];
-
-    private WriteCommand NewWrite(HranaRequest request) =>
-        new()
-        {
-            Database = Database.Value,
-            Caller = request.Access.BeginChange(),
-            AsOf = AsOf,
-            IdempotencyKey = request.StatementKey,
-            WithoutForeignKeys = _session.WithoutForeignKeys,
-        };
 
     private static (StatementResult? Result, Failure? Failure) Nothing => (new(0, 0, null), null);
 }
