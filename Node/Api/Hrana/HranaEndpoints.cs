@@ -61,13 +61,13 @@ internal static class HranaEndpoints
         {
             routes.MapGet($"{prefix}/{version}", GreetAsync).IsOpenToAll();
             routes
-                .MapPost($"{prefix}/{version}/pipeline", PipelineAsync)
+                .MapPost($"{prefix}/{version}/pipeline", context => ServeAsync(context, RunPipelineAsync))
                 .Accepts(RequestNames.KeyHeader, RequestNames.NamespaceHeader)
                 .Needs(TokenRole.Read);
         }
 
         routes
-            .MapPost($"{prefix}/v3/cursor", CursorAsync)
+            .MapPost($"{prefix}/v3/cursor", context => ServeAsync(context, RunCursorAsync))
             .Accepts(RequestNames.KeyHeader, RequestNames.NamespaceHeader)
             .Needs(TokenRole.Read);
     }
@@ -92,37 +92,14 @@ internal static class HranaEndpoints
     /// <summary>Clients use this to check whether a protocol version is supported.</summary>
     private static Task GreetAsync(HttpContext context) => context.Response.WriteAsync("Hrana over HTTP, in JSON.\n");
 
-    private static Task PipelineAsync(
-        HttpContext context,
-        HranaBackend backend,
-        StreamStore store,
-        StreamTokenSigner seal,
-        Gates gates,
-        MemoryBudget budget,
-        NodeProxy proxy
-    ) => ServeAsync(context, backend, store, seal, gates, budget, proxy, RunPipelineAsync);
+    /// <summary>Returns a service of the node.</summary>
+    public static T Get<T>(HttpContext context)
+        where T : notnull => context.RequestServices.GetRequiredService<T>();
 
-    private static Task CursorAsync(
-        HttpContext context,
-        HranaBackend backend,
-        StreamStore store,
-        StreamTokenSigner seal,
-        Gates gates,
-        MemoryBudget budget,
-        NodeProxy proxy
-    ) => ServeAsync(context, backend, store, seal, gates, budget, proxy, RunCursorAsync);
-
-    private static Task ServeAsync(
-        HttpContext context,
-        HranaBackend backend,
-        StreamStore store,
-        StreamTokenSigner seal,
-        Gates gates,
-        MemoryBudget budget,
-        NodeProxy proxy,
-        Func<Exchange, Task> run
-    ) => ReceiveAsync(context, backend.Timeout, gates, budget, async (bytes, body, database, request) =>
+    private static Task ServeAsync(HttpContext context, Func<Exchange, Task> run) =>
+        ReceiveAsync(context, async (bytes, body, database, request) =>
         {
+            var (backend, store, seal) = (Get<HranaBackend>(context), Get<StreamStore>(context), Get<StreamTokenSigner>(context));
             var baton = HranaJson.Member(body, "baton") is { } text
                 ? Baton.Read(HranaJson.Text(text, "baton"), seal, database, request.ShownToken)
                 : FirstBatonOf(body);
@@ -134,7 +111,7 @@ internal static class HranaEndpoints
             }
             else if (baton.Kept is { Node: var owner })
             {
-                if (await proxy.ForwardAsync(context, owner, bytes) is not { } unanswered)
+                if (await Get<NodeProxy>(context).ForwardAsync(context, owner, bytes) is not { } unanswered)
                 {
                     return;
                 }
@@ -186,12 +163,12 @@ internal static class HranaEndpoints
     private static string TypeOf(JsonElement item) => HranaJson.Text(HranaJson.Member(item, "type"), "type");
 
     /// <summary>Reads the body of a request within the node's limits, and continues as <see cref="HandleAsync"/>.</summary>
-    public static async Task ReceiveAsync(HttpContext context, TimeSpan timeout, Gates gates, MemoryBudget budget, Handler handle)
+    public static async Task ReceiveAsync(HttpContext context, Handler handle)
     {
         context.Features.Set<RequestErrors.Writer>(RefuseAsync);
-        using var slot = gates.Requests.Enter(context);
-        using var memory = budget.Open(ClientAccess.Of(context).Share);
-        var bytes = await RequestBody.ReadAsync(context, timeout, memory, body => body.ToArray());
+        using var slot = Get<Gates>(context).Requests.Enter(context);
+        using var memory = Get<MemoryBudget>(context).Open(ClientAccess.Of(context).Share);
+        var bytes = await RequestBody.ReadAsync(context, Get<HranaBackend>(context).Timeout, memory, body => body.ToArray());
         await HandleAsync(context, bytes, memory, handle);
     }
 

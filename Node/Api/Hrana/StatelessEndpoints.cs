@@ -36,15 +36,7 @@ internal static class StatelessEndpoints
 
         void MapPost(string pattern, Runner run) =>
             routes
-                .MapPost(pattern, context =>
-                    HranaEndpoints.ReceiveAsync(
-                        context,
-                        Get<HranaBackend>(context).Timeout,
-                        Get<Gates>(context),
-                        Get<MemoryBudget>(context),
-                        InNewStream(context, run)
-                    )
-                )
+                .MapPost(pattern, context => HranaEndpoints.ReceiveAsync(context, InNewStream(context, run)))
                 .Accepts(RequestNames.KeyHeader, RequestNames.NamespaceHeader)
                 .Needs(TokenRole.Read);
     }
@@ -72,23 +64,13 @@ internal static class StatelessEndpoints
     public static Task ServeStatementsAsync(HttpContext context, byte[] body, MemoryReservation memory) =>
         HranaEndpoints.HandleAsync(context, body, memory, InNewStream(context, StatementsAsync));
 
-    private static T Get<T>(HttpContext context)
-        where T : notnull => context.RequestServices.GetRequiredService<T>();
-
     private static HranaEndpoints.Handler InNewStream(HttpContext context, Runner run) =>
         async (_, body, database, request) =>
         {
             var started = Stopwatch.GetTimestamp();
             Writer write;
-            using (
-                var stream = new HranaStream(
-                    Get<HranaBackend>(context),
-                    Get<StreamStore>(context),
-                    database,
-                    request.Access.Token,
-                    Baton.Initial
-                )
-            )
+            var (backend, store) = (HranaEndpoints.Get<HranaBackend>(context), HranaEndpoints.Get<StreamStore>(context));
+            using (var stream = new HranaStream(backend, store, database, request.Access.Token, Baton.Initial))
             {
                 write = await run(body, stream, request with { EndsStream = true, HasLevels = false });
             }
