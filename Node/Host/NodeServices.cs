@@ -160,6 +160,9 @@ internal static class NodeServices
         services.AddSingleton(provider => new StreamTokenSigner(SecretsOf(provider)));
         services.AddSingleton(settings.Replication.Transactions);
         services.AddSingleton<HranaBackend>();
+        services.AddSingleton(provider =>
+            ActivatorUtilities.CreateInstance<DatabaseRestores>(provider, provider.GetRequiredService<ClusterNode>().Replica.Log)
+        );
         services.AddSingleton<BackupEndpoints>();
         services.AddSingleton(settings.Http);
         services.AddSingleton<ImportEndpoint>();

@@ -3,13 +3,11 @@ using System.Text.Json.Serialization;
 using DistDb.Master;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Sessions;
-using DistDb.Node.Api.Status;
 using DistDb.Node.Backups;
 using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Database.Writes;
 using DistDb.Node.Engine;
 using DistDb.Node.Machine.Disk;
 using DistDb.Node.Raft;
@@ -28,13 +26,10 @@ namespace DistDb.Node.Api.Admin;
 internal sealed class BackupEndpoints(
     ClusterTopology topology,
     LocalDatabases local,
-    Authority authority,
     TransferFolder transferFolder,
     DatabaseBackups backupMaker,
-    DatabaseLoader loader,
-    INodeMonitor monitor,
+    DatabaseRestores restores,
     SchemaGate schema,
-    TokenDirectory tokens,
     NodeProxy proxy,
     Gates gates
 )
@@ -167,7 +162,7 @@ internal sealed class BackupEndpoints(
             }
 
             // The leader checks this again, but only after the download.
-            var asOf = CreationOf(name);
+            var asOf = restores.CreationOf(name);
             if (local.Contains(name.Value) && !request.Replace)
             {
                 return Problem.ToResult(
@@ -217,7 +212,7 @@ internal sealed class BackupEndpoints(
                             FailureCode.BadRequest,
                             "\"tokens\" needs a backup of all databases, and \"source\"."
                         );
-            var (asOf, isComplete) = (CreationOf(name), QueryFlag.Read(context.Request, "complete") ?? false);
+            var (asOf, isComplete) = (restores.CreationOf(name), QueryFlag.Read(context.Request, "complete") ?? false);
             var path = Path.Combine(folder, "upload");
             await ReceiveAsync(context, path);
             path = source is null ? path : await UnpackAsync(path, source, tokensOf is not null, folder, context.RequestAborted);
@@ -234,59 +229,11 @@ internal sealed class BackupEndpoints(
             return await LoadAsync(file, started, context);
         });
 
-    /// <summary>During a restore, the name may be given to another tenant, whose data the file must not replace.</summary>
-    private long CreationOf(DatabaseName name) => authority.CreationOf(name.Value) ?? monitor.View.LastLogIndex.Value;
+    /// <inheritdoc cref="DatabaseRestores.FindRefusal"/>
+    public IResult? RefusalToRestore(DatabaseName name) => restores.FindRefusal(name) is { } refusal ? ToResult(refusal) : null;
 
-    /// <summary>
-    /// Whether a backup from this cluster's history, or from a branch of it, has another database than the one that has its name now. The
-    /// backup of an unrelated cluster is like any imported file: the operator has brought it here for this database.
-    /// </summary>
-    private bool IsOfOtherDatabase(BackupDescription backup)
-    {
-        if (
-            topology.Timeline is not { } own
-            || backup.Timeline?.IsRelatedTo(own) != true
-            || authority.IdOf(backup.Database) is not { Creation: > 0 } current
-        )
-        {
-            return false;
-        }
-
-        // A backup of DistDb 0.5 has no origin. It has the same database if that has existed since before the backup, in the same log.
-        return backup.Origin is { } origin
-            ? origin != authority.OriginOf(backup.Database)
-            : !own.Log.Any(part => part.Timeline.Id == backup.TimelineId && current.Creation <= Math.Min(backup.Index, part.LastIndex));
-    }
-
-    /// <summary>If a name was given to another tenant, that tenant's tokens must not open the data of the earlier one.</summary>
-    private static Failure RefusalOfOtherTenant(string name, List<StoredToken> otherTokens) =>
-        new(
-            FailureCode.Conflict,
-            $"\"{name}\" is not the database in the backup: the backup contains an earlier database with this name, which may belong to "
-                + "another tenant. These tokens would gain access to its data: "
-                + $"{NameList.Abbreviate(otherTokens.ConvertAll(t => t.Name))}. Nothing was restored; use another name, or first revoke "
-                + "them or drop the database. If the tokens belong to the database in the backup, restore it together with its tokens."
-        );
-
-    /// <exception cref="RequestRejectedException">The backup has no valid tokens.</exception>
-    private static List<StoredToken> ReadTokens(string folder, string database)
-    {
-        try
-        {
-            return [.. (TokenFile.Read(folder) ?? throw new InvalidDataException("The backup has no tokens.")).For(database)];
-        }
-        catch (InvalidDataException e)
-        {
-            throw new RequestRejectedException(FailureCode.BadRequest, $"{e.Message} Nothing was restored.");
-        }
-    }
-
-    /// <summary>Why this node cannot restore a database now, or null.</summary>
-    public IResult? RefusalToRestore(DatabaseName name) =>
-        name.RefusalToReplace() is { } reserved ? Problem.ToResult(reserved)
-        : !schema.IsMaster ? Problem.ToResult(schema.Refusal(), [new("master", schema.MasterAddress)])
-        : loader.RefusalToRestore() is { } notYet ? Problem.ToResult(notYet)
-        : null;
+    private IResult ToResult(Failure failure) =>
+        Problem.ToResult(failure, failure.Code == FailureCode.NotMaster ? [new("master", schema.MasterAddress)] : []);
 
     /// <summary>Replaces a backup of all databases with the file of one, and returns its path.</summary>
     /// <exception cref="RequestRejectedException">The backup is damaged, or lacks the database.</exception>
@@ -327,93 +274,26 @@ internal sealed class BackupEndpoints(
     /// <param name="started">The timestamp of the request's start.</param>
     private async Task<IResult> LoadAsync(RestoredFile file, long started, HttpContext context)
     {
-        var (path, name, replaces, wanted, warnings) = file;
-        var backupTokens = file.TokensOf is { } source ? ReadTokens(Path.GetDirectoryName(path)!, source) : [];
-        var backup = BackupFile.Describe(path);
-        var otherTokens = (tokens.Current?.For(name.Value) ?? []).ExceptBy(backupTokens.Select(t => t.Id), t => t.Id).ToList();
-        if (otherTokens.Count > 0 && backup?.Database == name.Value && IsOfOtherDatabase(backup))
+        var (prepared, refusal) = await restores.PrepareAsync(file, context.RequestAborted);
+        if (prepared is null)
         {
-            return Problem.ToResult(RefusalOfOtherTenant(name.Value, otherTokens));
+            return ToResult(refusal!);
         }
 
-        // With its own tokens and no others, it is the backup's database again, so its other backups can be restored too.
-        var origin = file.TokensOf == name.Value && otherTokens.Count == 0 ? backup?.Origin : null;
-
-        var foreignKeys = wanted ?? backup?.ForeignKeys ?? true;
-        var hasForeignKeys = local.Contains(name.Value) ? local.HasForeignKeys(name.Value) : foreignKeys;
-        if ((wanted ?? backup?.ForeignKeys) == !hasForeignKeys)
+        var bytes = new FileInfo(file.Path).Length;
+        var (result, tokens) = await restores.LoadAsync(prepared, ClientAccess.Of(context).BeginChange(), context.RequestAborted);
+        if (result is not WriteResult.Done { Index: var index })
         {
-            warnings.Add(
-                $"The database \"{name}\" still {(hasForeignKeys ? "enforces" : "ignores")} foreign keys. To change that setting, "
-                    + "drop the database before the restore, or choose a new name."
-            );
+            return ToResult(((WriteResult.NotDone)result).Failure);
         }
 
-        if (
-            await Task.Run(
-                () => ImportedFile.Prepare(path, hasForeignKeys, local.Extensions, warnings, context.RequestAborted),
-                context.RequestAborted
-            ) is
-            { } refusal
-        )
-        {
-            return Problem.ToResult(refusal);
-        }
-
-        var bytes = new FileInfo(path).Length;
-        switch (
-            await loader.LoadAsync(
-                path,
-                name.Value,
-                replaces,
-                foreignKeys,
-                ClientAccess.Of(context).BeginChange(),
-                file.AsOf,
-                context.RequestAborted,
-                origin
-            )
-        )
-        {
-            case WriteResult.Done { Index: var index }:
-                var caller = ClientAccess.Of(context).Caller;
-                var restored = await tokens.RestoreAsync(
-                    backupTokens.Where(token => token.Databases.Count == 1),
-                    name.Value,
-                    caller,
-                    () => authority.CreationOf(name.Value) <= index.Value,
-                    warnings
-                );
-                context.Features.Set(new AuditLog.Detail($"{name}, with {restored.Count} tokens"));
-                AnswerHeaders.Set(context.Response, index, topology.Self);
-                return Results.Json(
-                    new RestoreAnswer(
-                        name.Value,
-                        bytes,
-                        index.Value,
-                        topology.Self.Value,
-                        Stopwatch.GetElapsedTime(started).TotalMilliseconds,
-                        warnings,
-                        restored
-                    ),
-                    ApiJsonContext.Default.RestoreAnswer
-                );
-            case WriteResult.NotDone { Failure: { Code: FailureCode.NotMaster } }:
-                return Problem.ToResult(schema.Refusal(), [new("master", schema.MasterAddress)]);
-            case WriteResult.NotDone { Failure: { Code: FailureCode.OutcomeUnknown } failure }:
-                return Problem.ToResult(
-                    failure with
-                    {
-                        Detail =
-                            $"The cluster did not confirm in time that the database \"{name}\" was replaced. It "
-                            + "contains either the old data or the complete file; check it, and send the file "
-                            + "again if necessary.",
-                    }
-                );
-            case WriteResult.NotDone { Failure: var failure }:
-                return Problem.ToResult(failure);
-            case var result:
-                throw new UnreachableException(result.GetType().Name);
-        }
+        context.Features.Set(new AuditLog.Detail($"{file.Name}, with {tokens.Count} tokens"));
+        AnswerHeaders.Set(context.Response, index, topology.Self);
+        var elapsedMs = Stopwatch.GetElapsedTime(started).TotalMilliseconds;
+        return Results.Json(
+            new RestoreAnswer(file.Name.Value, bytes, index.Value, topology.Self.Value, elapsedMs, file.Warnings, tokens),
+            ApiJsonContext.Default.RestoreAnswer
+        );
     }
 
     /// <summary>
@@ -446,7 +326,7 @@ internal sealed class BackupEndpoints(
     {
         if (QueryFlag.Read(context.Request, Forward) != true)
         {
-            return Problem.ToResult(schema.Refusal("send the file there, or add forward=true"), [new("master", schema.MasterAddress)]);
+            return ToResult(schema.Refusal("send the file there, or add forward=true"));
         }
 
         // Only once, because two nodes can take each other for the master for a moment.
@@ -457,9 +337,8 @@ internal sealed class BackupEndpoints(
         {
             null => Results.Empty,
             { MayHaveArrived: true, Why: var why } => Problem.ToResult(new(FailureCode.OutcomeUnknown, $"{why} {outcome}")),
-            { Why: var why } => Problem.ToResult(
-                new(FailureCode.NotMaster, $"{why} Nothing was done; wait for it, or make another node the master with 'distdb promote'."),
-                [new("master", schema.MasterAddress)]
+            { Why: var why } => ToResult(
+                new(FailureCode.NotMaster, $"{why} Nothing was done; wait for it, or make another node the master with 'distdb promote'.")
             ),
         };
     }
@@ -549,17 +428,6 @@ internal sealed class BackupEndpoints(
         response.ContentType = type;
         response.Headers.ContentDisposition = new ContentDispositionHeaderValue("attachment") { FileName = fileName }.ToString();
         AnswerHeaders.Set(response, new LogIndex(index), topology.Self);
-    }
-
-    /// <summary>A SQLite file that becomes a database.</summary>
-    /// <param name="ForeignKeys">Whether a new database enforces foreign keys; null for the backup's setting.</param>
-    private sealed record RestoredFile(string Path, DatabaseName Name, bool Replaces, bool? ForeignKeys, List<string> Warnings)
-    {
-        /// <inheritdoc cref="WriteCommand.AsOf"/>
-        public long? AsOf { get; init; }
-
-        /// <summary>The database whose tokens it gets from the <see cref="TokenFile"/> beside it; null for none.</summary>
-        public string? TokensOf { get; init; }
     }
 }
 
