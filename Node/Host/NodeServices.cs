@@ -9,7 +9,6 @@ using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
 using DistDb.Node.Api.Sessions;
 using DistDb.Node.Api.Status;
-using DistDb.Node.Api.WebConsole;
 using DistDb.Node.Backups;
 using DistDb.Node.Backups.Archive;
 using DistDb.Node.Backups.ObjectStorage;

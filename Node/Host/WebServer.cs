@@ -8,7 +8,6 @@ using DistDb.Node.Api.Hrana;
 using DistDb.Node.Api.Monitoring;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
-using DistDb.Node.Api.Sessions;
 using DistDb.Node.Api.Status;
 using DistDb.Node.Api.WebConsole;
 using DistDb.Node.Cluster;

@@ -1,6 +1,7 @@
 using DistDb.Data;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Admin;
+using DistDb.Node.Api.Status;
 using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Backup;

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using DistDb.Node.Api;
-using DistDb.Node.Api.Admin;
+using DistDb.Node.Api.Status;
 using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Backup;

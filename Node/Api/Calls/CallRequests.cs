@@ -82,11 +82,11 @@ internal static class CallRequests
 
     private static List<Statement> StatementsOf(Call call)
     {
-        if (call.Statements.Count > QueryRequest.StatementsMax)
+        if (call.Statements.Count > HttpLimits.StatementsMax)
         {
             throw new RequestRejectedException(
                 FailureCode.TooLarge,
-                $"The command has more than {QueryRequest.StatementsMax} statements. Nothing was done; split it."
+                $"The command has more than {HttpLimits.StatementsMax} statements. Nothing was done; split it."
             );
         }
 

@@ -1,5 +1,4 @@
 using System.Net;
-using DistDb.Node.Api.WebConsole;
 using DistDb.Node.Commands;
 
 namespace DistDb.Node.Api.Pipeline;

@@ -11,6 +11,9 @@ internal sealed record HttpLimits
     /// <summary>The highest <see cref="BodyBytesMax"/>, because a write must fit into one message between nodes.</summary>
     public const long BodyBytesLimit = 64 << 20;
 
+    /// <summary>Maximum number of statements in a transaction: enough for imports, without blocking other writes for long.</summary>
+    public const int StatementsMax = 10_000;
+
     /// <summary>Maximum bytes of a request body. Default 16 MiB.</summary>
     public long BodyBytesMax { get; init; } = MemoryBudget.DefaultRequestBytesMax;
 

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
 using DistDb.Data.Calls;
-using DistDb.Node.Api.Query;
 using DistDb.Node.Machine.Telemetry;
 using DistDb.Node.Raft;
 

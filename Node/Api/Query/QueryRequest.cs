@@ -1,4 +1,5 @@
 using DistDb.Data.Core;
+using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
 using DistDb.Node.Requests.Reads;
 
@@ -7,9 +8,6 @@ namespace DistDb.Node.Api.Query;
 /// <summary>A parsed request to <c>POST /query</c>.</summary>
 internal sealed record QueryRequest
 {
-    /// <summary>Maximum number of statements in a transaction: enough for imports, without blocking other writes for long.</summary>
-    public const int StatementsMax = 10_000;
-
     /// <summary>The command's name.</summary>
     public CommandKind Command { get; init; } = CommandKind.Query;
 

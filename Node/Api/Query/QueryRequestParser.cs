@@ -256,11 +256,11 @@ internal static class QueryRequestParser
         var statements = new List<Statement>();
         while (reader.Read() && reader.TokenType != JsonTokenType.EndArray)
         {
-            if (statements.Count == QueryRequest.StatementsMax)
+            if (statements.Count == HttpLimits.StatementsMax)
             {
                 throw new RequestRejectedException(
                     FailureCode.TooLarge,
-                    $"\"{where}\" has more than {QueryRequest.StatementsMax} statements. Nothing was done; split the request."
+                    $"\"{where}\" has more than {HttpLimits.StatementsMax} statements. Nothing was done; split the request."
                 );
             }
 

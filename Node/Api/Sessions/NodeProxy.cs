@@ -19,6 +19,9 @@ namespace DistDb.Node.Api.Sessions;
 /// <param name="tls">Provides the trusted certificates.</param>
 internal sealed class NodeProxy(ClusterTopology topology, TlsStore tls) : IDisposable
 {
+    /// <summary>The header with the result of <see cref="TransactionService.ViaFor"/>.</summary>
+    public const string ViaHeader = "X-DistDb-Via";
+
     /// <summary>
     /// The answer to a forwarded call arrives before its memory is reserved. Most are those of schema changes, without rows.
     /// </summary>
@@ -28,7 +31,7 @@ internal sealed class NodeProxy(ClusterTopology topology, TlsStore tls) : IDispo
     private static readonly string[] _forwarded =
     [
         HeaderNames.Authorization,
-        TransactionEndpoints.ViaHeader,
+        ViaHeader,
         RequestNames.KeyHeader,
         RequestNames.NamespaceHeader,
         RequestNames.ZoneHeader,

@@ -7,10 +7,40 @@ using DistDb.Node.Commands;
 using DistDb.Node.Engine;
 using DistDb.Node.Lanes.Transactions;
 using DistDb.Node.Machine.Platform;
+using DistDb.Node.Raft;
 using DistDb.Node.Requests.Transactions;
 using static DistDb.Node.Requests.Transactions.TransactionStage;
 
 namespace DistDb.Node.Api.Sessions;
+
+/// <summary>The next steps of an interactive transaction.</summary>
+/// <param name="Statements">Statements to execute in order, up to the first that fails; may be empty.</param>
+/// <param name="EndsWithCommit">Whether to commit after them.</param>
+/// <param name="EndsWithRollback">Whether to roll back after them.</param>
+/// <param name="Id">The commit's idempotency key, or null.</param>
+/// <param name="Counters">The counters of the client's connection; null to continue with those of the transaction.</param>
+/// <param name="Timeout">The time limit for each statement and for the commit; null for the node's default.</param>
+internal sealed record TransactionSteps(
+    IReadOnlyList<Statement> Statements,
+    bool EndsWithCommit,
+    bool EndsWithRollback,
+    string? Id,
+    SessionCounters? Counters,
+    TimeSpan? Timeout
+)
+{
+    /// <summary>The options that the client has asked for if this request begins the transaction; otherwise null.</summary>
+    public TransactionOptions? Begin { get; init; }
+
+    /// <summary>The signed ticket of the transaction that it resumes when it begins, or null.</summary>
+    public string? Ticket { get; init; }
+
+    /// <summary>Whether it only shows that the client is alive.</summary>
+    public bool IsKeepAlive => this is { Begin: null, Statements.Count: 0, EndsWithCommit: false, EndsWithRollback: false };
+
+    /// <summary>The node to which the client has sent this request; null if it begins the transaction.</summary>
+    public NodeId? Via { get; init; }
+}
 
 /// <summary>What has become of some <see cref="TransactionSteps"/>.</summary>
 /// <param name="State">The transaction's state: <c>open</c>, <c>committed</c>, <c>rolled_back</c> or <c>unknown</c>.</param>

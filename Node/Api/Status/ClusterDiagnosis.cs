@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Globalization;
-using DistDb.Node.Api.Admin;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Machine.Disk;
 using DistDb.Node.Raft;

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Text.Json;
-using DistDb.Node.Api.Admin;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Backups;
 using DistDb.Node.Cluster;

@@ -1,7 +1,6 @@
 using System.Text;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Api.Query;
 using DistDb.Node.Commands;
 
 namespace DistDb.Node.Api.Structured;
@@ -69,12 +68,12 @@ internal static class StructuredSql
         var columns = command.Rows[0].Select(v => v.Column).ToList();
         var rowsAtOnce = columns.Count == 0 ? 1 : Math.Max(1, ParametersMax / columns.Count);
         var statementCount = (command.Rows.Count + rowsAtOnce - 1) / rowsAtOnce;
-        if (statementCount > QueryRequest.StatementsMax)
+        if (statementCount > HttpLimits.StatementsMax)
         {
             throw new RequestRejectedException(
                 FailureCode.TooLarge,
                 "\"data\" has more rows than one request can insert "
-                    + $"({QueryRequest.StatementsMax * (long)rowsAtOnce}). {NothingDone} Use several requests."
+                    + $"({HttpLimits.StatementsMax * (long)rowsAtOnce}). {NothingDone} Use several requests."
             );
         }
 

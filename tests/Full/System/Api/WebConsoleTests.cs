@@ -1,6 +1,7 @@
 using System.IO.Compression;
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.WebConsole;
 using DistDb.Tests.Support;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
-using DistDb.Node.Api.Query;
+using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Structured;
 using DistDb.Node.Commands;
 
@@ -97,7 +97,7 @@ public sealed class StructuredCommandTests : IDisposable
     [Fact]
     public void Insert_with_too_many_rows_is_rejected()
     {
-        var rows = string.Join(',', Enumerable.Repeat("{}", QueryRequest.StatementsMax + 1));
+        var rows = string.Join(',', Enumerable.Repeat("{}", HttpLimits.StatementsMax + 1));
         var refusal = StructuredDatabase.Refusal($$"""{"command":"insert","table":"t","data":[{{rows}}]}""");
         refusal.Code.Should().Be(FailureCode.TooLarge);
         refusal.Detail.Should().Contain("10000").And.Contain("Use several requests");

@@ -1,6 +1,4 @@
-using DistDb.Node.Api.Pipeline;
-
-namespace DistDb.Node.Api.Query;
+namespace DistDb.Node.Api.Pipeline;
 
 /// <summary>The commands of <c>POST /query</c>.</summary>
 internal enum CommandKind

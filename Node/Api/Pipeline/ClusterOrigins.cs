@@ -1,6 +1,6 @@
 using DistDb.Node.Cluster;
 
-namespace DistDb.Node.Api.WebConsole;
+namespace DistDb.Node.Api.Pipeline;
 
 /// <summary>
 /// The origins of web pages that may use this node: the URLs of the cluster's members. So a console continues to work after the node that

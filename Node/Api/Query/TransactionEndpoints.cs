@@ -3,12 +3,12 @@ using System.Text.Json;
 using DistDb.Data.Core;
 using DistDb.Master;
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Api.Query;
+using DistDb.Node.Api.Sessions;
 using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Engine;
 
-namespace DistDb.Node.Api.Sessions;
+namespace DistDb.Node.Api.Query;
 
 /// <summary>
 /// <c>POST /transactions</c> begins an interactive transaction. <c>POST /transactions/{id}</c> executes statements in it, commits it or
@@ -25,9 +25,6 @@ internal sealed class TransactionEndpoints(
     MemoryBudget budget
 )
 {
-    /// <summary>The header with the result of <see cref="TransactionService.ViaFor"/>.</summary>
-    public const string ViaHeader = "X-DistDb-Via";
-
     public static void Map(IEndpointRouteBuilder routes)
     {
         // Not now, because it opens the node's files.
@@ -88,12 +85,12 @@ internal sealed class TransactionEndpoints(
         var stream = transactions.ReadId(id);
         if (stream.Node == topology.Self)
         {
-            (var kept, steps) = transactions.Find(stream, context.Request.Headers[ViaHeader], steps, ClientAccess.Of(context));
+            (var kept, steps) = transactions.Find(stream, context.Request.Headers[NodeProxy.ViaHeader], steps, ClientAccess.Of(context));
             await RunAsync(context, kept, steps, id, memory);
             return;
         }
 
-        context.Request.Headers[ViaHeader] = transactions.ViaFor(stream);
+        context.Request.Headers[NodeProxy.ViaHeader] = transactions.ViaFor(stream);
         if (await proxy.ForwardAsync(context, stream.Node, body) is { } unanswered)
         {
             await FailAsync(context, TransactionOutcome.WithoutOwner(steps, unanswered.Why));
