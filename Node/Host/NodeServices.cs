@@ -166,6 +166,7 @@ internal static class NodeServices
         services.AddSingleton(settings.Http);
         services.AddSingleton<ImportEndpoint>();
         services.AddSingleton<StreamStore>();
+        services.AddSingleton<TransactionStore>();
         services.AddSingleton<NodeProxy>();
         services.AddSingleton<ClusterPoll>();
         HealthEndpoints.AddChecks(services);
@@ -213,6 +214,7 @@ internal static class NodeServices
         services.AddHostedService(provider => provider.GetRequiredService<PeerTransport>());
         services.AddHostedService<StatusReporter>();
         services.AddHostedService(provider => provider.GetRequiredService<StreamStore>());
+        services.AddHostedService(provider => provider.GetRequiredService<TransactionStore>());
         services.AddHostedService(provider => provider.GetRequiredService<ClusterFeed>());
         if (settings.Backups is { } backups)
         {

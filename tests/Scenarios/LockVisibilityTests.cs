@@ -1,7 +1,6 @@
 using DistDb.Data.Core;
 using DistDb.Node.Api.Hrana;
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Api.Sessions;
 using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;

@@ -3,7 +3,6 @@ using System.Runtime.InteropServices;
 using System.Text.Json;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Api.Sessions;
 using DistDb.Node.Commands;
 using DistDb.Node.Engine;
 using DistDb.Node.Machine;

@@ -80,7 +80,7 @@ internal sealed class TransactionService(
     ReplicaPosition position,
     TransactionRegistry registry,
     SchemaGate schema,
-    StreamStore store,
+    TransactionStore store,
     StreamTokenSigner seal,
     NodeRuntime runtime
 )

@@ -2,7 +2,6 @@ using DistDb.Data;
 using DistDb.Data.Calls;
 using DistDb.Node.Api.Hrana;
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Api.Sessions;
 using DistDb.Node.Commands;
 using DistDb.Node.Engine;
 using DistDb.Tests.Checkers.Linearizability;

@@ -91,7 +91,7 @@ public sealed class StreamStoreTests
     public async Task Token_with_many_ended_transactions_loses_its_oldest()
     {
         await using var cluster = await ScenarioCluster.StartAsync(size: 1);
-        using var store = new StreamStore(cluster[0].Transactions.Limits, endedMax: 3);
+        using var store = new TransactionStore(cluster[0].Transactions.Limits, endedMax: 3);
         KeptTransaction[] all = [.. new[] { _other, _greedy, _greedy, _greedy, _greedy }.Select(Keep)];
         using var open = all[1].Transaction;
         foreach (var ended in all.Where(t => t.Transaction != open))
