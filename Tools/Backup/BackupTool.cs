@@ -4,7 +4,6 @@ using DistDb.Data;
 using DistDb.Data.Core;
 using DistDb.Node.Backups.Encryption;
 using DistDb.Tools.Client;
-using DistDb.Tools.NodeCommands;
 
 namespace DistDb.Tools.Backup;
 

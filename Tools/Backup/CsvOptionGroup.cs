@@ -1,5 +1,4 @@
 using System.CommandLine;
-using DistDb.Tools.Shell;
 
 namespace DistDb.Tools.Backup;
 
@@ -26,22 +25,6 @@ internal sealed class CsvOptionGroup
     {
         Description = "For CSV: show the columns and first rows, and import nothing",
     };
-
-    /// <summary>Parses the arguments of the shell's <c>.import</c>. sqlite3's <c>--csv</c> is accepted too.</summary>
-    /// <exception cref="ShellException">They are not valid.</exception>
-    public static (string Path, string Table, List<(string, string)> Options) ParseShellCommand(string[] words)
-    {
-        var (group, file, table) = (new CsvOptionGroup(), new Argument<string>("FILE"), new Argument<string>("TABLE"));
-        var command = new Command(".import") { file, table, new Option<bool>("--csv") };
-        group.AddTo(command);
-
-        // Advice quotes a value as in --separator=';'.
-        var unquoted = words.Select(word => word.Split("='", 2) is [['-', ..] name, [.. var value, '\'']] ? $"{name}={value}" : word);
-        var parsed = command.Parse([.. unquoted], new() { ResponseFileTokenReplacer = null });
-        return parsed.Errors is [var error, ..]
-            ? throw new ShellException($"{error.Message} Usage: .import [OPTIONS] FILE TABLE")
-            : (parsed.GetRequiredValue(file), parsed.GetRequiredValue(table), group.Read(parsed));
-    }
 
     public void AddTo(Command command)
     {

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using DistDb.Node.Backups.Encryption;
 using DistDb.Node.Machine.Platform;
-using DistDb.Tools.NodeCommands;
 
 namespace DistDb.Tools.Backup;
 

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using DistDb.Tools.Client;
-using DistDb.Tools.NodeCommands;
 
 namespace DistDb.Tools.Backup;
 

@@ -2,7 +2,6 @@ using System.Text;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Engine;
 using DistDb.Node.Engine.Native;
-using DistDb.Tools.Shell;
 using Microsoft.Data.Sqlite;
 using SQLitePCL;
 

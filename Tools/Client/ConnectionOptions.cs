@@ -5,7 +5,6 @@ using DistDb.Data;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Machine.Tls;
-using DistDb.Tools.NodeCommands;
 
 namespace DistDb.Tools.Client;
 
@@ -159,7 +158,7 @@ internal sealed partial class ConnectionOptions
         }
 
         var scheme = usesTls ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
-        var addresses = LocationOptionGroup.Split(list).Select(text => Complete(text, scheme, port));
+        var addresses = NodeAddress.Split(list).Select(text => Complete(text, scheme, port));
         try
         {
             return NodeAddress.ParseList(string.Join(',', addresses));
@@ -173,7 +172,7 @@ internal sealed partial class ConnectionOptions
     /// <summary>Reports invalid addresses like other usage errors. Their scheme is not known yet, but does not affect that.</summary>
     internal static void CheckUrls(OptionResult result)
     {
-        foreach (var text in result.Tokens.SelectMany(token => LocationOptionGroup.Split(token.Value)))
+        foreach (var text in result.Tokens.SelectMany(token => NodeAddress.Split(token.Value)))
         {
             _ = Parse(result, Complete(text, Uri.UriSchemeHttp, DefaultPort), NodeAddress.Parse);
         }

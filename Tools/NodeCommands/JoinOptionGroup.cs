@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
+using DistDb.Data.Core;
 using DistDb.Node.Host;
 using DistDb.Node.Machine.Settings;
 using DistDb.Node.Storage;
@@ -50,7 +51,7 @@ internal sealed class JoinOptionGroup
     /// <exception cref="SettingsException">A URL is invalid, or missing although the node is not an initial one.</exception>
     public IReadOnlyList<Uri> ReadAddresses(ParseResult parsed, NodeLocation location)
     {
-        var addresses = LocationOptionGroup
+        var addresses = NodeAddress
             .Split(parsed.GetValue(_join)!)
             .Select(part =>
                 LocationOptionGroup.ParseSeed(part, location.Addresses[location.Id].Scheme)

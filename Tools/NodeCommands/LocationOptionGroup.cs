@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Net;
+using DistDb.Data.Core;
 using DistDb.Node.Host;
 using DistDb.Node.Machine.Settings;
 using DistDb.Node.Raft;
@@ -126,9 +127,6 @@ internal sealed class LocationOptionGroup
     /// <exception cref="SettingsException">The option is invalid.</exception>
     public bool HasSeeds(ParseResult parsed) => ReadPeers(parsed, Uri.UriSchemeHttp).Seeds.Count > 0;
 
-    /// <summary>Splits a list at its commas.</summary>
-    public static string[] Split(string list) => list.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
-
     /// <summary>Parses a node's id; null if it is invalid.</summary>
     public static NodeId? ParseId(string text) =>
         int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var id) && id <= NodeLocation.NodeCountMax ? new(id) : null;
@@ -177,7 +175,7 @@ internal sealed class LocationOptionGroup
     private (Dictionary<NodeId, Uri> Given, List<Uri> Seeds) ReadPeers(ParseResult parsed, string scheme)
     {
         var (given, seeds) = (new Dictionary<NodeId, Uri>(), new List<Uri>());
-        foreach (var part in Split(parsed.GetValue(_peers)!))
+        foreach (var part in NodeAddress.Split(parsed.GetValue(_peers)!))
         {
             switch (part.Split('=', 2))
             {

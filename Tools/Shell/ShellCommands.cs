@@ -1,3 +1,4 @@
+using System.CommandLine;
 using System.Globalization;
 using System.Text.RegularExpressions;
 using DistDb.Data;
@@ -358,7 +359,7 @@ internal sealed partial class ShellCommands
             throw new ShellException("Nothing was imported, because PRAGMA query_only is on.");
         }
 
-        var (path, table, options) = CsvOptionGroup.ParseShellCommand(arguments);
+        var (path, table, options) = ParseImport(arguments);
         if (!File.Exists(path))
         {
             throw new ShellException($"There is no file {path}.");
@@ -415,4 +416,20 @@ internal sealed partial class ShellCommands
     }
 
     private static string Pattern(string[] arguments) => arguments is [var pattern] ? pattern : "%";
+
+    /// <summary>Parses the arguments of <c>.import</c>. sqlite3's <c>--csv</c> is accepted too.</summary>
+    /// <exception cref="ShellException">They are not valid.</exception>
+    private static (string Path, string Table, List<(string, string)> Options) ParseImport(string[] words)
+    {
+        var (group, file, table) = (new CsvOptionGroup(), new Argument<string>("FILE"), new Argument<string>("TABLE"));
+        var command = new Command(".import") { file, table, new Option<bool>("--csv") };
+        group.AddTo(command);
+
+        // Advice quotes a value as in --separator=';'.
+        var unquoted = words.Select(word => word.Split("='", 2) is [['-', ..] name, [.. var value, '\'']] ? $"{name}={value}" : word);
+        var parsed = command.Parse([.. unquoted], new() { ResponseFileTokenReplacer = null });
+        return parsed.Errors is [var error, ..]
+            ? throw new ShellException($"{error.Message} Usage: .import [OPTIONS] FILE TABLE")
+            : (parsed.GetRequiredValue(file), parsed.GetRequiredValue(table), group.Read(parsed));
+    }
 }

@@ -23,11 +23,14 @@ internal static class NodeAddress
             ),
         };
 
+    /// <summary>Splits a list at its commas.</summary>
+    public static string[] Split(string list) => list.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
+
     /// <summary>Parses at least one address, separated by commas.</summary>
     /// <exception cref="FormatException">One is invalid, or only some have https. The message is for the user.</exception>
     public static Uri[] ParseList(string text)
     {
-        Uri[] nodes = [.. text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries).Select(Parse)];
+        Uri[] nodes = [.. Split(text).Select(Parse)];
         return nodes.DistinctBy(node => node.Scheme).Count() switch
         {
             0 => throw new FormatException("The list of addresses is empty. Example: http://127.0.0.1:8080"),

@@ -1,4 +1,4 @@
-using DistDb.Tools.Shell;
+using DistDb.Tools;
 
 namespace DistDb.Tests.Unit.Tools.Shell;
 

@@ -1,5 +1,5 @@
 using DistDb.Data.Core;
-using DistDb.Tools.Shell;
+using DistDb.Tools;
 
 namespace DistDb.Tests.Unit.Tools.Shell;
 

@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Csv;
 
-namespace DistDb.Tools.Shell;
+namespace DistDb.Tools;
 
 /// <summary>
 /// Recognizes the files of other programs by their beginning, before any statement runs. A MySQL dump begins by dropping tables, which

@@ -2,7 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
 
-namespace DistDb.Tools.NodeCommands;
+namespace DistDb.Tools;
 
 /// <summary>Options that can also be set by an environment variable: <c>DISTDB_</c> and the option's name.</summary>
 internal static class SettingOption

@@ -6,7 +6,7 @@ using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Engine.Statements;
 
-namespace DistDb.Tools.Shell;
+namespace DistDb.Tools;
 
 /// <summary>
 /// Splits a script into SQL statements and shell commands. A command is a line outside of a statement that starts with a dot, or is

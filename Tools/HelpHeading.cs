@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Runtime.CompilerServices;
 
-namespace DistDb.Tools.NodeCommands;
+namespace DistDb.Tools;
 
 /// <summary>The headings under which <c>--help</c> lists options and commands.</summary>
 internal static class HelpHeading

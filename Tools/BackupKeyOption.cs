@@ -2,7 +2,7 @@ using System.CommandLine;
 using DistDb.Node.Backups.Encryption;
 using DistDb.Node.Machine.Settings;
 
-namespace DistDb.Tools.NodeCommands;
+namespace DistDb.Tools;
 
 /// <summary>The option <c>--backup-key-file</c> of nodes and tools.</summary>
 /// <param name="description">Description for the help.</param>
