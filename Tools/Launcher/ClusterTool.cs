@@ -23,11 +23,12 @@ internal static class ClusterTool
         };
         var basePort = IntegerOption.Create(
             "--base-port",
-            "Port of the master; node i listens on this port plus i",
+            "Port of the master; node i listens on this port plus i [DISTDB_BASE_PORT]",
             "port",
             ClusterPlan.DefaultPort,
             1,
-            IPEndPoint.MaxPort
+            IPEndPoint.MaxPort,
+            "DISTDB_BASE_PORT"
         );
         var data = new Option<string>("--data")
         {

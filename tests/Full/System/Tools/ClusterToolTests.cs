@@ -90,6 +90,19 @@ public sealed class ClusterToolTests : IDisposable
         Directory.GetDirectories(Data).Select(Path.GetFileName).Should().BeEquivalentTo("logs", "node-0", "node-1", "node-2");
     }
 
+    [Fact]
+    public async Task Base_port_can_be_set_in_the_environment()
+    {
+        // Without a data directory, no node starts at the default port if the variable is ignored.
+        _environment["DISTDB_BASE_PORT"] = "65535";
+        var refused = StartProgram(DistDbProcess.Executable, ["cluster", "1", "--data", ""]);
+        await ShouldExitAsync(refused, 2);
+        refused.Errors.Should().Contain("65535 is too high");
+
+        _environment["DISTDB_BASE_PORT"] = $"{_port}";
+        (await RunAsync(DistDbProcess.Executable, "cluster", "0", "--", "printenv", "DISTDB_URL")).Should().Contain($"{UrlOf(0)}\n");
+    }
+
     [Theory]
     [InlineData("INT")]
     [InlineData("TERM")]
