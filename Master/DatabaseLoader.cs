@@ -65,6 +65,7 @@ internal sealed class DatabaseLoader(
     /// <param name="asOf">See <see cref="WriteCommand.AsOf"/>.</param>
     /// <param name="cancellationToken">Cancels the transfer. Once all pieces are replicated, the file may be loaded anyway.</param>
     /// <param name="origin">See <see cref="LoadDatabaseOperation.Origin"/>.</param>
+    /// <param name="arrival">For a new database that moves here from another cluster; otherwise null.</param>
     public async Task<WriteResult> LoadAsync(
         string path,
         string name,
@@ -73,48 +74,15 @@ internal sealed class DatabaseLoader(
         Caller caller,
         long? asOf,
         CancellationToken cancellationToken,
-        DatabaseOrigin? origin = null
+        DatabaseOrigin? origin = null,
+        Arrival? arrival = null
     )
     {
-        if (availability.Refusal(DatabaseName.Cluster) is { } refusal)
-        {
-            return new WriteResult.NotDone(refusal);
-        }
-
-        var command = new WriteCommand { Caller = caller, AsOf = asOf };
-        return await LoadAsync(
-            path,
-            LoadOf(name, replaces, foreignKeys) with
-            {
-                Origin = origin,
-            },
-            command,
-            cancellationToken,
-            cancellationToken
-        );
-    }
-
-    /// <summary>Like a restore, but for a new database that moves here from another cluster.</summary>
-    public async Task<WriteResult> LoadArrivalAsync(
-        string path,
-        BackupDescription backup,
-        Arrival arrival,
-        Caller caller,
-        CancellationToken cancellationToken
-    ) =>
-        availability.Refusal(DatabaseName.Cluster) is { } refusal
+        var load = LoadOf(name, replaces, foreignKeys) with { Origin = origin, Arrival = arrival };
+        return availability.Refusal(DatabaseName.Cluster) is { } refusal
             ? new WriteResult.NotDone(refusal)
-            : await LoadAsync(
-                path,
-                LoadOf(backup.Database, replaces: false, backup.ForeignKeys) with
-                {
-                    Origin = backup.Origin,
-                    Arrival = arrival,
-                },
-                new() { Caller = caller },
-                cancellationToken,
-                cancellationToken
-            );
+            : await LoadAsync(path, load, new() { Caller = caller, AsOf = asOf }, cancellationToken, cancellationToken);
+    }
 
     /// <summary>
     /// Makes files the only databases of a cluster that starts from a backup, and opens the cluster to clients. The files are consumed;

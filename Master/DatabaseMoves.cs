@@ -181,7 +181,17 @@ internal sealed class DatabaseMoves(
             return ([], refusal);
         }
 
-        var result = await loader.LoadArrivalAsync(path, file.Backup, file.Arrival, caller, cancellationToken);
+        var result = await loader.LoadAsync(
+            path,
+            file.Backup.Database,
+            replaces: false,
+            file.Backup.ForeignKeys,
+            caller,
+            asOf: null,
+            cancellationToken,
+            file.Backup.Origin,
+            file.Arrival
+        );
         return result is WriteResult.Done { Index: var index }
             ? (
                 [.. file.Arrival.Tokens.Select(token => StoredToken.IdOf(token.Creation.Hash.Span))],
