@@ -12,7 +12,6 @@ internal static class ActivityTool
     public static Command Create()
     {
         var cancel = new Option<string>("--cancel") { Description = "Cancel this statement or transaction", HelpName = "id" };
-        var connection = new ConnectionOptions();
         var command = new Command(
             "activity",
             """
@@ -26,33 +25,31 @@ internal static class ActivityTool
         {
             cancel,
         };
-        connection.AddTo(command, hasTable: true);
-        command.SetTool(
-            async (parsed, cancellation) =>
-            {
-                var (settings, output) = (connection.Read(parsed), parsed.InvocationConfiguration.Output);
-                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
-                if (parsed.GetValue(cancel) is { } id)
-                {
-                    await cluster.SendAsync(
-                        node => cluster.Client.SendAsync(node, HttpMethod.Delete, "/activity/" + Uri.EscapeDataString(id), cancellation),
-                        cancellation
-                    );
-                    (settings.Json || settings.Csv ? TextWriter.Null : output).WriteLine($"Cancelled {id}.");
-                    return ExitCode.Success;
-                }
+        return AdminTool.Define(command, tool => RunAsync(tool, tool.Parsed.GetValue(cancel)), hasTable: true);
+    }
 
-                var answer = await cluster.GetAsync<ActivityAnswer>("/activity", cancellation);
-                Show(answer, settings, output);
-                foreach (var (node, detail) in answer.Missing)
-                {
-                    parsed.InvocationConfiguration.Error.WriteLine($"distdb: The activity of node {node} is missing. {detail}");
-                }
+    /// <param name="id">The activity to cancel; null to list all.</param>
+    private static async Task<int> RunAsync(AdminTool tool, string? id)
+    {
+        var (parsed, settings, cluster, cancellation) = tool;
+        if (id is not null)
+        {
+            await cluster.SendAsync(
+                node => cluster.Client.SendAsync(node, HttpMethod.Delete, "/activity/" + Uri.EscapeDataString(id), cancellation),
+                cancellation
+            );
+            (settings.Json || settings.Csv ? TextWriter.Null : tool.Output).WriteLine($"Cancelled {id}.");
+            return ExitCode.Success;
+        }
 
-                return ExitCode.Success;
-            }
-        );
-        return command;
+        var answer = await tool.RequestAsync<ActivityAnswer>(HttpMethod.Get, "/activity");
+        Show(answer, settings, tool.Output);
+        foreach (var (node, detail) in answer.Missing)
+        {
+            parsed.InvocationConfiguration.Error.WriteLine($"distdb: The activity of node {node} is missing. {detail}");
+        }
+
+        return ExitCode.Success;
     }
 
     private static void Show(ActivityAnswer answer, ConnectionSettings settings, TextWriter output)

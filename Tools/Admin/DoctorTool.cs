@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Serialization;
 using DistDb.Node.Api.Status;
-using DistDb.Tools.Client;
 using Spectre.Console;
 
 namespace DistDb.Tools.Admin;
@@ -11,7 +10,6 @@ internal static class DoctorTool
 {
     public static Command Create()
     {
-        var connection = new ConnectionOptions();
         var command = new Command(
             "doctor",
             """
@@ -24,28 +22,12 @@ internal static class DoctorTool
               distdb doctor --json | jq '.[] | select(.ok == false)'
             """
         );
-        connection.AddTo(command);
-        command.SetTool(
-            async (parsed, cancellation) =>
-            {
-                var settings = connection.Read(parsed);
-                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
-                var status = await cluster.SendAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation);
-                var checks = status.Checks;
-                var output = parsed.InvocationConfiguration.Output;
-                if (settings.Json)
-                {
-                    output.WriteLine(ToolJson.Write(checks, DiagnosisJsonContext.Default.IReadOnlyListDiagnosis));
-                }
-                else
-                {
-                    Show(ToolConsole.Create(output), checks);
-                }
-
-                return checks.All(check => check.Ok || check.IsWarning) ? ExitCode.Success : ExitCode.Failure;
-            }
-        );
-        return command;
+        return AdminTool.Define(command, async tool =>
+        {
+            var checks = (await tool.RequestAsync<ClusterStatus>(HttpMethod.Get, "/cluster")).Checks;
+            tool.Print(checks, DiagnosisJsonContext.Default.IReadOnlyListDiagnosis, () => Show(ToolConsole.Create(tool.Output), checks));
+            return checks.All(check => check.Ok || check.IsWarning) ? ExitCode.Success : ExitCode.Failure;
+        });
     }
 
     private static void Show(IAnsiConsole console, IReadOnlyList<Diagnosis> checks)

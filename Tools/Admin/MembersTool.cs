@@ -13,7 +13,6 @@ internal static class MembersTool
 
     public static Command Create()
     {
-        var connection = new ConnectionOptions();
         var command = new Command(
             "members",
             """
@@ -27,14 +26,9 @@ internal static class MembersTool
               distdb members update 2 http://127.0.0.1:9002
             """
         );
-        connection.AddTo(command, hasTable: true);
-        command.SetTool(
-            (parsed, cancellation) =>
-                RunAsync(parsed, connection, isChange: false, (client, node) => client.GetMembersAsync(node, cancellation), cancellation)
-        );
         command.Add(CreateRemove());
         command.Add(CreateUpdate());
-        return command;
+        return AdminTool.Define(command, tool => RunAsync(tool, HttpMethod.Get, "/cluster/members"), hasTable: true);
     }
 
     /// <summary>Creates an argument for a node ID.</summary>
@@ -52,27 +46,14 @@ internal static class MembersTool
         {
             Description = "Remove the node even if it is down, or has offline writes that are not committed; such writes are lost",
         };
-        var connection = new ConnectionOptions();
         var command = new Command("remove", "Remove a node permanently; if it is running, it stops") { id, abandon };
-        connection.AddTo(command, hasTable: true);
-        command.SetTool(
-            (parsed, cancellation) =>
-                RunAsync(
-                    parsed,
-                    connection,
-                    isChange: true,
-                    (client, node) =>
-                        client.SendAsync<MembersAnswer>(
-                            node,
-                            HttpMethod.Delete,
-                            $"/cluster/members/{parsed.GetValue(id)}{(parsed.GetValue(abandon) ? "?abandon_outbox=true" : "")}",
-                            body: null,
-                            cancellation
-                        ),
-                    cancellation
-                )
-        );
-        return command;
+        return AdminTool.Define(command, RemoveAsync, hasTable: true);
+
+        Task<int> RemoveAsync(AdminTool tool)
+        {
+            var query = tool.Parsed.GetValue(abandon) ? "?abandon_outbox=true" : "";
+            return RunAsync(tool, HttpMethod.Delete, $"/cluster/members/{tool.Parsed.GetValue(id)}{query}");
+        }
     }
 
     private static Command CreateUpdate()
@@ -83,52 +64,23 @@ internal static class MembersTool
             Description = "The new address, such as http://127.0.0.1:9001",
             CustomParser = result => ConnectionOptions.ParseUrl(result, result.Tokens[0].Value)!,
         };
-        var connection = new ConnectionOptions();
         var command = new Command("update", "Change the address of a node") { id, address };
-        connection.AddTo(command, hasTable: true);
-        command.SetTool(
-            (parsed, cancellation) =>
-                RunAsync(
-                    parsed,
-                    connection,
-                    isChange: true,
-                    (client, node) =>
-                        client.SendAsync<MembersAnswer>(
-                            node,
-                            HttpMethod.Post,
-                            "/cluster/members",
-                            new MemberRequest(parsed.GetValue(id), parsed.GetValue(address)!.GetLeftPart(UriPartial.Authority)),
-                            cancellation
-                        ),
-                    cancellation
-                )
-        );
-        return command;
+        return AdminTool.Define(command, UpdateAsync, hasTable: true);
+
+        Task<int> UpdateAsync(AdminTool tool)
+        {
+            var request = new MemberRequest(tool.Parsed.GetValue(id), tool.Parsed.GetValue(address)!.GetLeftPart(UriPartial.Authority));
+            return RunAsync(tool, HttpMethod.Post, "/cluster/members", request);
+        }
     }
 
-    private static async Task<int> RunAsync(
-        ParseResult parsed,
-        ConnectionOptions connection,
-        bool isChange,
-        Func<ClusterClient, Uri, Task<MembersAnswer>> send,
-        CancellationToken cancellation
-    )
+    private static async Task<int> RunAsync(AdminTool tool, HttpMethod method, string path, object? body = null)
     {
-        var settings = connection.Read(parsed);
-        using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
-        var answer = await cluster.SendAsync(node => send(cluster.Client, node), cancellation);
-        var output = parsed.InvocationConfiguration.Output;
-        if (settings.Json)
-        {
-            output.WriteLine(ToolJson.Write(answer, ApiJsonContext.Default.MembersAnswer));
-        }
-        else
-        {
-            Show(answer).Write(output, settings.Csv);
-        }
+        var answer = await tool.RequestAsync<MembersAnswer>(method, path, body);
+        tool.Print(answer, ApiJsonContext.Default.MembersAnswer, () => Show(answer).Write(tool.Output, tool.Settings.Csv));
 
         // A change has succeeded at this point. A node that has removed itself reaches no other node.
-        return isChange || answer.Members.All(m => m.Reachable) ? ExitCode.Success : ExitCode.Failure;
+        return method != HttpMethod.Get || answer.Members.All(m => m.Reachable) ? ExitCode.Success : ExitCode.Failure;
     }
 
     private static ToolTable Show(MembersAnswer answer)

@@ -1,6 +1,6 @@
 using System.CommandLine;
+using DistDb.Node.Api;
 using DistDb.Node.Api.Admin;
-using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Admin;
 
@@ -10,7 +10,6 @@ internal static class PromoteTool
     public static Command Create()
     {
         var id = MembersTool.NodeArgument("The new master");
-        var connection = new ConnectionOptions();
         var command = new Command(
             "promote",
             """
@@ -23,27 +22,12 @@ internal static class PromoteTool
         {
             id,
         };
-        connection.AddTo(command);
-        command.SetTool(
-            async (parsed, cancellation) =>
-            {
-                var settings = connection.Read(parsed);
-                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
-                var output = parsed.InvocationConfiguration.Output;
-                var answer = await cluster.RequestAsync<PromoteAnswer>(
-                    HttpMethod.Post,
-                    "/cluster/promote",
-                    new PromoteRequest(parsed.GetValue(id)),
-                    cancellation
-                );
-                output.WriteLine(
-                    settings.Json
-                        ? ToolJson.Write(answer, Node.Api.ApiJsonContext.Default.PromoteAnswer)
-                        : $"Node {answer.Master} is the master as of entry {answer.Index}."
-                );
-                return ExitCode.Success;
-            }
-        );
-        return command;
+        return AdminTool.Define(command, async tool =>
+        {
+            var request = new PromoteRequest(tool.Parsed.GetValue(id));
+            var answer = await tool.RequestAsync<PromoteAnswer>(HttpMethod.Post, "/cluster/promote", request);
+            var text = $"Node {answer.Master} is the master as of entry {answer.Index}.";
+            return tool.Print(answer, ApiJsonContext.Default.PromoteAnswer, text);
+        });
     }
 }

@@ -1,6 +1,6 @@
 using System.CommandLine;
+using DistDb.Node.Api;
 using DistDb.Node.Api.Admin;
-using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Admin;
 
@@ -9,7 +9,6 @@ internal static class ResetTimeTool
 {
     public static Command Create()
     {
-        var connection = new ConnectionOptions();
         var command = new Command(
             "reset-time",
             """
@@ -21,22 +20,13 @@ internal static class ResetTimeTool
               distdb reset-time --url http://10.0.0.1:8080
             """
         );
-        connection.AddTo(command);
-        command.SetTool(
-            async (parsed, cancellation) =>
-            {
-                var settings = connection.Read(parsed);
-                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
-                var answer = await cluster.RequestAsync<ResetTimeAnswer>(HttpMethod.Post, "/cluster/reset-time", null, cancellation);
-                parsed.InvocationConfiguration.Output.WriteLine(
-                    settings.Json
-                        ? ToolJson.Write(answer, Node.Api.ApiJsonContext.Default.ResetTimeAnswer)
-                        : $"The cluster's time follows the clocks again as of entry {answer.Index}. Your tables may still contain "
-                            + "timestamps from the future."
-                );
-                return ExitCode.Success;
-            }
-        );
-        return command;
+        return AdminTool.Define(command, async tool =>
+        {
+            var answer = await tool.RequestAsync<ResetTimeAnswer>(HttpMethod.Post, "/cluster/reset-time");
+            var text =
+                $"The cluster's time follows the clocks again as of entry {answer.Index}. Your tables may still contain "
+                + "timestamps from the future.";
+            return tool.Print(answer, ApiJsonContext.Default.ResetTimeAnswer, text);
+        });
     }
 }

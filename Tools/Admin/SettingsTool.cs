@@ -1,7 +1,6 @@
 using System.CommandLine;
 using DistDb.Node.Api;
 using DistDb.Node.Api.Admin;
-using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Admin;
 
@@ -16,7 +15,6 @@ internal static class SettingsTool
             HelpName = "policy",
         };
         schemaChanges.AcceptOnlyFromAmong("master", "forward");
-        var connection = new ConnectionOptions();
         var command = new Command(
             "settings",
             """
@@ -29,28 +27,15 @@ internal static class SettingsTool
         {
             schemaChanges,
         };
-        connection.AddTo(command);
-        command.SetTool(
-            async (parsed, cancellation) =>
-            {
-                var options = connection.Read(parsed);
-                using var cluster = await ClusterConnection.OpenAsync(options, cancellation);
-                var settings = parsed.GetValue(schemaChanges) is { } policy
-                    ? await cluster.RequestAsync<SharedSettings>(
-                        HttpMethod.Put,
-                        "/cluster/settings",
-                        new SharedSettings(policy),
-                        cancellation
-                    )
-                    : await cluster.GetAsync<SharedSettings>("/cluster/settings", cancellation);
-                parsed.InvocationConfiguration.Output.WriteLine(
-                    options.Json
-                        ? ToolJson.Write(settings, ApiJsonContext.Default.SharedSettings)
-                        : $"schema-changes: {settings.SchemaChanges}"
-                );
-                return ExitCode.Success;
-            }
-        );
-        return command;
+        return AdminTool.Define(command, async tool =>
+        {
+            var change = tool.Parsed.GetValue(schemaChanges) is { } policy ? new SharedSettings(policy) : null;
+            var settings = await tool.RequestAsync<SharedSettings>(
+                change is null ? HttpMethod.Get : HttpMethod.Put,
+                "/cluster/settings",
+                change
+            );
+            return tool.Print(settings, ApiJsonContext.Default.SharedSettings, $"schema-changes: {settings.SchemaChanges}");
+        });
     }
 }

@@ -14,7 +14,6 @@ internal static class StatusTool
     {
         var watch = new Option<bool>("--watch", "-w") { Description = "Update continuously until Ctrl-C" };
         var interval = IntegerOption.Create("--interval", "Seconds between updates with --watch", "seconds", 1, 1, 3600);
-        var connection = new ConnectionOptions();
         var command = new Command(
             "status",
             """
@@ -32,23 +31,15 @@ internal static class StatusTool
             watch,
             interval,
         };
-        connection.AddTo(command, hasTable: true);
-        command.SetTool(
-            async (parsed, cancellation) =>
-            {
-                var settings = connection.Read(parsed);
-                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
-                var output = parsed.InvocationConfiguration.Output;
-                return parsed.GetValue(watch)
-                    ? await WatchAsync(cluster, settings, TimeSpan.FromSeconds(parsed.GetValue(interval)), output, cancellation)
-                    : Show(await SendAsync(cluster, cancellation), settings, output);
-            }
-        );
-        return command;
+        return AdminTool.Define(command, RunAsync, hasTable: true);
+
+        async Task<int> RunAsync(AdminTool tool) =>
+            tool.Parsed.GetValue(watch)
+                ? await WatchAsync(tool, TimeSpan.FromSeconds(tool.Parsed.GetValue(interval)))
+                : Show(await SendAsync(tool), tool.Settings, tool.Output);
     }
 
-    private static Task<ClusterStatus> SendAsync(ClusterConnection cluster, CancellationToken cancellation) =>
-        cluster.SendAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation);
+    private static Task<ClusterStatus> SendAsync(AdminTool tool) => tool.RequestAsync<ClusterStatus>(HttpMethod.Get, "/cluster");
 
     private static int Show(ClusterStatus status, ConnectionSettings settings, TextWriter output)
     {
@@ -73,14 +64,9 @@ internal static class StatusTool
         return summary.IsGood ? ExitCode.Success : ExitCode.Failure;
     }
 
-    private static async Task<int> WatchAsync(
-        ClusterConnection cluster,
-        ConnectionSettings settings,
-        TimeSpan interval,
-        TextWriter output,
-        CancellationToken cancellation
-    )
+    private static async Task<int> WatchAsync(AdminTool tool, TimeSpan interval)
     {
+        var (settings, output, cancellation) = (tool.Settings, tool.Output, tool.Cancellation);
         var console = ToolConsole.Create(output);
         var exitCode = ExitCode.Success;
         if (settings.Json || settings.Csv || !console.Profile.Out.IsTerminal)
@@ -129,7 +115,7 @@ internal static class StatusTool
             {
                 try
                 {
-                    show(await SendAsync(cluster, cancellation));
+                    show(await SendAsync(tool));
                     await Task.Delay(interval, cancellation);
                 }
                 catch (NodeFailure e)

@@ -3,13 +3,11 @@ using System.CommandLine.Parsing;
 using System.Globalization;
 using System.Net;
 using System.Text.Json;
-using System.Text.Json.Serialization.Metadata;
 using DistDb.Node.Api;
 using DistDb.Node.Api.Admin;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
 using DistDb.Node.Storage;
-using DistDb.Tools.Client;
 using Spectre.Console;
 
 namespace DistDb.Tools.Admin;
@@ -27,7 +25,6 @@ internal static class TokenTool
             Description = "File with the cluster secret, to create a new admin token if all existing admin tokens are lost",
             HelpName = "file",
         };
-        var connection = new ConnectionOptions();
         var command = new Command(
             "init",
             "Create the first token, with the role admin; from then on, the cluster requires a token for all requests"
@@ -35,20 +32,11 @@ internal static class TokenTool
         {
             secretFile,
         };
-        connection.AddTo(command);
-        command.SetTool(
-            (parsed, cancellation) =>
-                RunAsync(
-                    parsed,
-                    connection,
-                    cluster => CreateAsync(parsed, cluster, "/tokens/init", request: null, cancellation),
-                    ApiJsonContext.Default.NewTokenAnswer,
-                    ShowNew,
-                    cancellation,
-                    settings => parsed.GetValue(secretFile) is { } file ? settings with { Token = ReadSecretToken(file) } : settings
-                )
+        return AdminTool.Define(
+            command,
+            tool => CreateAsync(tool, "/tokens/init", request: null),
+            findToken: parsed => parsed.GetValue(secretFile) is { } file ? ReadSecretToken(file) : null
         );
-        return command;
     }
 
     private static Command CreateCreate()
@@ -72,46 +60,21 @@ internal static class TokenTool
             HelpName = "time",
             CustomParser = ParseSeconds,
         };
-        var connection = new ConnectionOptions();
         var command = new Command("create", "Create a token and print it; it cannot be displayed again") { name, role, databases, expires };
-        connection.AddTo(command);
-        command.SetTool(
-            (parsed, cancellation) =>
-                RunAsync(
-                    parsed,
-                    connection,
-                    cluster =>
-                        CreateAsync(
-                            parsed,
-                            cluster,
-                            "/tokens",
-                            new TokenRequest(
-                                parsed.GetValue(name)!,
-                                parsed.GetValue(role)!,
-                                parsed.GetValue(databases) is { Length: > 0 } names ? names : null,
-                                parsed.GetValue(expires)
-                            ),
-                            cancellation
-                        ),
-                    ApiJsonContext.Default.NewTokenAnswer,
-                    ShowNew,
-                    cancellation
-                )
-        );
-        return command;
+        return AdminTool.Define(command, tool =>
+        {
+            var parsed = tool.Parsed;
+            var names = parsed.GetValue(databases) is { Length: > 0 } given ? given : null;
+            return CreateAsync(tool, "/tokens", new(parsed.GetValue(name)!, parsed.GetValue(role)!, names, parsed.GetValue(expires)));
+        });
     }
 
     /// <summary>Creates a token. It does not retry, because the token is useless if its response was lost.</summary>
-    private static Task<NewTokenAnswer> CreateAsync(
-        ParseResult parsed,
-        ClusterConnection cluster,
-        string path,
-        TokenRequest? request,
-        CancellationToken cancellation
-    ) =>
-        cluster.Client.SendAsync(
-            cluster.Current,
-            new(HttpMethod.Post, new Uri(cluster.Current, path))
+    private static async Task<int> CreateAsync(AdminTool tool, string path, TokenRequest? request)
+    {
+        var answer = await tool.Cluster.Client.SendAsync(
+            tool.Cluster.Current,
+            new(HttpMethod.Post, new Uri(tool.Cluster.Current, path))
             {
                 Content = request is null ? null : JsonContent.Create(request, ApiJsonContext.Default.TokenRequest),
             },
@@ -126,41 +89,27 @@ internal static class TokenTool
                 // The first token exists even if some nodes have not confirmed it.
                 if (json.RootElement.TryGetProperty("token", out var token))
                 {
-                    await parsed.InvocationConfiguration.Output.WriteLineAsync(token.GetString());
+                    await tool.Output.WriteLineAsync(token.GetString());
                 }
 
                 throw new ToolException(json.RootElement.GetProperty("detail").ToString(), ExitCode.Failure);
             },
-            cancellation,
+            tool.Cancellation,
             accepted: HttpStatusCode.GatewayTimeout
         );
-
-    private static Command CreateList()
-    {
-        var connection = new ConnectionOptions();
-        var command = new Command("list", "List all tokens without their secrets");
-        connection.AddTo(command, hasTable: true);
-        command.SetTool(
-            (parsed, cancellation) =>
-                RunAsync(
-                    parsed,
-                    connection,
-                    cluster => ListAsync(cluster, cancellation),
-                    ApiJsonContext.Default.TokensAnswer,
-                    ShowAll,
-                    cancellation
-                )
-        );
-        return command;
+        return tool.Print(answer, ApiJsonContext.Default.NewTokenAnswer, () => ShowNew(tool.Output, answer));
     }
 
-    /// <summary>Gets all pages as one.</summary>
-    private static async Task<TokensAnswer> ListAsync(ClusterConnection cluster, CancellationToken cancellation)
+    private static Command CreateList() =>
+        AdminTool.Define(new("list", "List all tokens without their secrets"), ListAsync, hasTable: true);
+
+    /// <summary>Prints all pages as one.</summary>
+    private static async Task<int> ListAsync(AdminTool tool)
     {
-        var all = await cluster.GetAsync<TokensAnswer>("/tokens", cancellation);
+        var all = await tool.RequestAsync<TokensAnswer>(HttpMethod.Get, "/tokens");
         while (all.Next is { } next)
         {
-            var page = await cluster.GetAsync<TokensAnswer>($"/tokens?from={Uri.EscapeDataString(next)}", cancellation);
+            var page = await tool.RequestAsync<TokensAnswer>(HttpMethod.Get, $"/tokens?from={Uri.EscapeDataString(next)}");
             all = page with
             {
                 Tokens = [.. all.Tokens, .. page.Tokens],
@@ -168,63 +117,23 @@ internal static class TokenTool
             };
         }
 
-        return all;
+        return tool.Print(all, ApiJsonContext.Default.TokensAnswer, () => ShowAll(tool.Output, all, tool.Settings.Csv));
     }
 
     private static Command CreateRevoke()
     {
         var name = NameArgument("The token's name");
-        var connection = new ConnectionOptions();
         var command = new Command("revoke", "Revoke a token; fails if a member does not confirm that it rejects the token") { name };
-        connection.AddTo(command);
-        command.SetTool(
-            (parsed, cancellation) =>
-                RunAsync(
-                    parsed,
-                    connection,
-                    cluster =>
-                        cluster.RequestAsync<RevokedTokenAnswer>(
-                            HttpMethod.Delete,
-                            "/tokens/" + Uri.EscapeDataString(parsed.GetValue(name)!),
-                            body: null,
-                            cancellation
-                        ),
-                    ApiJsonContext.Default.RevokedTokenAnswer,
-                    (output, answer, _) => output.WriteLine($"The token \"{answer.Name}\" was revoked at entry {answer.Index}."),
-                    cancellation
-                )
-        );
-        return command;
+        return AdminTool.Define(command, async tool =>
+        {
+            var path = "/tokens/" + Uri.EscapeDataString(tool.Parsed.GetValue(name)!);
+            var answer = await tool.RequestAsync<RevokedTokenAnswer>(HttpMethod.Delete, path);
+            var text = $"The token \"{answer.Name}\" was revoked at entry {answer.Index}.";
+            return tool.Print(answer, ApiJsonContext.Default.RevokedTokenAnswer, text);
+        });
     }
 
     private static Argument<string> NameArgument(string description) => new("name") { Description = description };
-
-    private static async Task<int> RunAsync<T>(
-        ParseResult parsed,
-        ConnectionOptions connection,
-        Func<ClusterConnection, Task<T>> send,
-        JsonTypeInfo<T> type,
-        Action<TextWriter, T, bool> show,
-        CancellationToken cancellation,
-        Func<ConnectionSettings, ConnectionSettings>? change = null
-    )
-    {
-        var settings = connection.Read(parsed);
-        settings = change?.Invoke(settings) ?? settings;
-        using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
-        var answer = await send(cluster);
-        var output = parsed.InvocationConfiguration.Output;
-        if (settings.Json)
-        {
-            await output.WriteLineAsync(ToolJson.Write(answer, type));
-        }
-        else
-        {
-            show(output, answer, settings.Csv);
-        }
-
-        return ExitCode.Success;
-    }
 
     /// <exception cref="ToolException">The file does not contain a secret.</exception>
     private static string ReadSecretToken(string file)
@@ -240,7 +149,7 @@ internal static class TokenTool
     }
 
     /// <summary>Prints the token on a separate line of the output, so that it can be piped.</summary>
-    private static void ShowNew(TextWriter output, NewTokenAnswer answer, bool isCsv)
+    private static void ShowNew(TextWriter output, NewTokenAnswer answer)
     {
         Console.Error.WriteLine($"Token \"{answer.Name}\" created. Save it now: it cannot be displayed again.");
         foreach (var warning in answer.Warnings)

@@ -155,11 +155,6 @@ internal sealed class ClusterConnection : IDisposable
         }
     }
 
-    /// <summary>Gets a JSON document from any node.</summary>
-    /// <inheritdoc cref="SendAsync" path="/exception"/>
-    public Task<T> GetAsync<T>(string path, CancellationToken cancellation) =>
-        RequestAsync<T>(HttpMethod.Get, path, body: null, cancellation);
-
     /// <summary>Sends an idempotent request to any node, and parses its response.</summary>
     /// <param name="body">An object to send as JSON; null for none.</param>
     /// <inheritdoc cref="SendAsync" path="/exception"/>
