@@ -9,7 +9,6 @@ using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
 using DistDb.Node.Api.Sessions;
 using DistDb.Node.Api.Status;
-using DistDb.Node.Api.WebConsole;
 using DistDb.Node.Backups;
 using DistDb.Node.Backups.Archive;
 using DistDb.Node.Backups.ObjectStorage;
@@ -160,10 +159,14 @@ internal static class NodeServices
         services.AddSingleton(provider => new StreamTokenSigner(SecretsOf(provider)));
         services.AddSingleton(settings.Replication.Transactions);
         services.AddSingleton<HranaBackend>();
+        services.AddSingleton(provider =>
+            ActivatorUtilities.CreateInstance<DatabaseRestores>(provider, provider.GetRequiredService<ClusterNode>().Replica.Log)
+        );
         services.AddSingleton<BackupEndpoints>();
         services.AddSingleton(settings.Http);
         services.AddSingleton<ImportEndpoint>();
         services.AddSingleton<StreamStore>();
+        services.AddSingleton<TransactionStore>();
         services.AddSingleton<NodeProxy>();
         services.AddSingleton<ClusterPoll>();
         HealthEndpoints.AddChecks(services);
@@ -211,6 +214,7 @@ internal static class NodeServices
         services.AddHostedService(provider => provider.GetRequiredService<PeerTransport>());
         services.AddHostedService<StatusReporter>();
         services.AddHostedService(provider => provider.GetRequiredService<StreamStore>());
+        services.AddHostedService(provider => provider.GetRequiredService<TransactionStore>());
         services.AddHostedService(provider => provider.GetRequiredService<ClusterFeed>());
         if (settings.Backups is { } backups)
         {

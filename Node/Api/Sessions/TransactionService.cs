@@ -7,10 +7,40 @@ using DistDb.Node.Commands;
 using DistDb.Node.Engine;
 using DistDb.Node.Lanes.Transactions;
 using DistDb.Node.Machine.Platform;
+using DistDb.Node.Raft;
 using DistDb.Node.Requests.Transactions;
 using static DistDb.Node.Requests.Transactions.TransactionStage;
 
 namespace DistDb.Node.Api.Sessions;
+
+/// <summary>The next steps of an interactive transaction.</summary>
+/// <param name="Statements">Statements to execute in order, up to the first that fails; may be empty.</param>
+/// <param name="EndsWithCommit">Whether to commit after them.</param>
+/// <param name="EndsWithRollback">Whether to roll back after them.</param>
+/// <param name="Id">The commit's idempotency key, or null.</param>
+/// <param name="Counters">The counters of the client's connection; null to continue with those of the transaction.</param>
+/// <param name="Timeout">The time limit for each statement and for the commit; null for the node's default.</param>
+internal sealed record TransactionSteps(
+    IReadOnlyList<Statement> Statements,
+    bool EndsWithCommit,
+    bool EndsWithRollback,
+    string? Id,
+    SessionCounters? Counters,
+    TimeSpan? Timeout
+)
+{
+    /// <summary>The options that the client has asked for if this request begins the transaction; otherwise null.</summary>
+    public TransactionOptions? Begin { get; init; }
+
+    /// <summary>The signed ticket of the transaction that it resumes when it begins, or null.</summary>
+    public string? Ticket { get; init; }
+
+    /// <summary>Whether it only shows that the client is alive.</summary>
+    public bool IsKeepAlive => this is { Begin: null, Statements.Count: 0, EndsWithCommit: false, EndsWithRollback: false };
+
+    /// <summary>The node to which the client has sent this request; null if it begins the transaction.</summary>
+    public NodeId? Via { get; init; }
+}
 
 /// <summary>What has become of some <see cref="TransactionSteps"/>.</summary>
 /// <param name="State">The transaction's state: <c>open</c>, <c>committed</c>, <c>rolled_back</c> or <c>unknown</c>.</param>
@@ -41,8 +71,8 @@ internal sealed record TransactionOutcome(string State, Failure? Failure = null)
 }
 
 /// <summary>
-/// Begins interactive transactions and executes their steps. The JSON API and the calls of the .NET provider both use this class, so that
-/// they behave alike. Thread safe.
+/// Begins and commits the interactive transactions of all three protocols, so that they behave alike. For the JSON API and the calls of the
+/// .NET provider, it also keeps them and executes their steps. Thread safe.
 /// </summary>
 internal sealed class TransactionService(
     ClusterTopology topology,
@@ -50,11 +80,14 @@ internal sealed class TransactionService(
     ReplicaPosition position,
     TransactionRegistry registry,
     SchemaGate schema,
-    StreamStore store,
+    TransactionStore store,
     StreamTokenSigner seal,
     NodeRuntime runtime
 )
 {
+    /// <inheritdoc cref="TransactionRegistry.IsClosed"/>
+    public bool IsClosed => registry.IsClosed;
+
     /// <summary>
     /// Begins a transaction without executing its statements. If its client does not receive the id, the caller must dispose the
     /// transaction, because the client cannot end it.
@@ -78,20 +111,49 @@ internal sealed class TransactionService(
             );
         }
 
-        var transaction = registry.Open(options, out var failure) ?? throw new RequestRejectedException(failure!);
+        var limit = timeouts.Of(steps.Timeout, options.Token);
+        var (transaction, failure) = await BeginAsync(options, limit, isStatementNext: steps.Statements.Count > 0, cancellation);
+        var kept = new KeptTransaction(transaction ?? throw new RequestRejectedException(failure!));
+        store.Keep(kept);
+        return (kept, seal.Write(new(topology.Self, kept.Id, 0)));
+    }
+
+    /// <summary>Begins a transaction that the caller keeps and disposes. Returns it, or why it has not begun.</summary>
+    public async Task<(Transaction? Transaction, Failure? Failure)> BeginAsync(
+        TransactionOptions options,
+        TimeSpan limit,
+        bool isStatementNext,
+        CancellationToken cancellation
+    )
+    {
+        var transaction = registry.Open(options, out var failure);
         try
         {
-            var limit = timeouts.Of(steps.Timeout, options.Token);
-            failure = await transaction.BeginAsync(limit, isStatementNext: steps.Statements.Count > 0, cancellation);
-            var kept = failure is null ? new KeptTransaction(transaction) : throw new RequestRejectedException(failure);
-            store.Keep(kept);
-            return (kept, seal.Write(new(topology.Self, kept.Id, 0)));
+            failure ??= await transaction!.BeginAsync(limit, isStatementNext, cancellation);
+            return (failure is null ? transaction : null, failure);
         }
         catch
         {
-            transaction.Dispose();
+            transaction!.Dispose();
             throw;
         }
+    }
+
+    /// <summary>Commits a transaction. Returns the client's counters too, because its rows may have got other ids than at first.</summary>
+    public static async Task<(WriteResult Result, SessionCounters Counters)> CommitAsync(
+        Transaction transaction,
+        string? key,
+        SessionCounters counters,
+        ClientAccess access,
+        TimeSpan limit,
+        CancellationToken cancellation
+    )
+    {
+        _ = access.BeginChange();
+        var result = await transaction.CommitAsync(key, limit, cancellation);
+        var final =
+            transaction.Options.MayRenumberRows && result is WriteResult.Done done ? StatementResult.CountersAfter(done.Results) : null;
+        return (result, final is null ? counters : counters with { LastInsertRowid = final.LastInsertRowid });
     }
 
     /// <summary>Reads the id that a client has sent. If it names another node, the caller forwards the request there.</summary>
@@ -218,14 +280,6 @@ internal sealed class TransactionService(
         }
     }
 
-    private static bool IsWorthRepeating(Failure failure) =>
-        failure.Code
-            is FailureCode.NotMaster
-                or FailureCode.Overloaded
-                or FailureCode.NoQuorum
-                or FailureCode.NotReady
-                or FailureCode.Repairing;
-
     /// <returns>Null unless a statement has failed.</returns>
     private async Task<TransactionOutcome?> ExecuteAsync(
         KeptTransaction kept,
@@ -243,7 +297,7 @@ internal sealed class TransactionService(
             kept.Counters = outcome.Result?.Counters ?? outcome.Failure?.Counters ?? kept.Counters;
             if (outcome.Failure is { } failure)
             {
-                if (steps.Begin is not null && IsWorthRepeating(failure))
+                if (steps.Begin is not null && ErrorKind.Of(failure.Code).IsRetryable)
                 {
                     // The client sends the whole request again, and this transaction must not keep the write lock meanwhile.
                     transaction.Dispose();
@@ -276,22 +330,10 @@ internal sealed class TransactionService(
             return null;
         }
 
-        _ = access.BeginChange();
-
         // Wait even if the client disconnects, because a repeated commit must get this result.
-        var result = await transaction.CommitAsync(steps.Id, timeouts.Of(steps.Timeout, transaction.Options.Token), CancellationToken.None);
-        if (result is WriteResult.NotDone { Failure: var failure })
-        {
-            return new(StateOf(transaction), failure);
-        }
-
-        if (transaction.Options.MayRenumberRows && StatementResult.CountersAfter(((WriteResult.Done)result).Results) is { } final)
-        {
-            // Its rows may have got other ids than at first.
-            kept.Counters = kept.Counters with { LastInsertRowid = final.LastInsertRowid };
-        }
-
-        return null;
+        var limit = timeouts.Of(steps.Timeout, transaction.Options.Token);
+        (var result, kept.Counters) = await CommitAsync(transaction, steps.Id, kept.Counters, access, limit, CancellationToken.None);
+        return result is WriteResult.NotDone { Failure: var failure } ? new(StateOf(transaction), failure) : null;
     }
 
     /// <summary>Checks the options that a client has asked for, limits their duration, and adds the client.</summary>
