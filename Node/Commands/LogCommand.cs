@@ -46,8 +46,8 @@ internal sealed record WriteBatch(long TimeMs, ulong Seed, IReadOnlyList<LoggedW
     public long? RememberedBytesMax { get; init; }
 
     /// <summary>
-    /// The time since which the leader has seen the log's time advance without a jump, in milliseconds since 1970 UTC. Stored from
-    /// <see cref="ProtocolVersion.LastingKeys"/> on.
+    /// The time since which the leader has seen the log's time advance without a jump, in milliseconds since 1970 UTC. Stored only
+    /// with <see cref="EntryRules.HasLastingKeys"/>.
     /// </summary>
     public long SteadySinceMs { get; init; }
 

@@ -818,7 +818,7 @@ internal static class LogCommandCodec
             writer.WriteSigned(batch.Protocol);
         }
 
-        if (batch.Protocol >= ProtocolVersion.LastingKeys)
+        if (new EntryRules(batch.Protocol).HasLastingKeys)
         {
             writer.WriteSigned(batch.SteadySinceMs);
         }
@@ -896,7 +896,7 @@ internal static class LogCommandCodec
         }
 
         var protocol = (parts & BatchProtocol) != 0 ? ReadProtocol(ref reader) : ProtocolVersion.Unmarked;
-        var steadySinceMs = protocol >= ProtocolVersion.LastingKeys ? reader.ReadSigned() : 0;
+        var steadySinceMs = new EntryRules(protocol).HasLastingKeys ? reader.ReadSigned() : 0;
         long? rememberedBytesMax = (parts & BatchRemembered) != 0 ? reader.ReadSigned() : null;
         var hasHistory = (parts & BatchHistory) != 0;
         if (isForHistory && !hasHistory)

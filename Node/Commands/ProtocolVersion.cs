@@ -2,7 +2,8 @@ namespace DistDb.Node.Commands;
 
 /// <summary>
 /// Versions of what nodes exchange: messages, log entries, and the effects of entries. A release supports its own version and that of the
-/// previous release, so nodes can be upgraded one at a time (ADR 31).
+/// previous release, so nodes can be upgraded one at a time (ADR 31). The gates that decide the effect of an entry are in
+/// <see cref="EntryRules"/>.
 /// </summary>
 internal static class ProtocolVersion
 {
@@ -36,50 +37,17 @@ internal static class ProtocolVersion
     /// <summary>The version of this node.</summary>
     public const int Current = Release08;
 
-    /// <summary>
-    /// Gate: FTS5 tables with <c>contentless_delete</c> forget their pending rows at each commit. Before, what they stored
-    /// depended on when a node had last opened its file.
-    /// </summary>
-    public const int NoPendingRowsAfterCommit = Release06;
-
-    /// <summary>Gate: the hash of a write includes the results that are stored for its idempotency key.</summary>
-    public const int HashedResults = Release06;
-
-    /// <summary>Gate: a <see cref="ChangePurge"/> also deletes the expired results of writes with an idempotency key.</summary>
-    public const int ResultPurges = Release07;
-
-    /// <summary>Gate: the time of an entry can be earlier than that of its database, after a <see cref="ResetTimeOperation"/>.</summary>
-    public const int TimeResets = Release07;
-
-    /// <summary>Gate: the master adds the checksums to a file before it stages that file for a restore or import.</summary>
-    public const int PageChecksums = Release07;
-
     /// <summary>Gate: every leader announces a change of two voters, so each of the two may serve reads alone (ADR 52).</summary>
     public const int AnnouncedChanges = Release08;
 
     /// <summary>Gate: an entry says whether the leader has executed it quickly, so that followers may defer it (ADR 62).</summary>
     public const int QuickEntries = Release08;
 
-    /// <summary>
-    /// Gate: neither a size limit nor a jump of the clocks deletes an idempotency key. Batches contain
-    /// <see cref="WriteBatch.SteadySinceMs"/> for that purpose.
-    /// </summary>
-    public const int LastingKeys = Release08;
-
     /// <summary>Gate: a staged backup contains its idempotency keys. An older node would stop if its own file had one of them.</summary>
     public const int RestoredKeys = Release08;
 
     /// <summary>Gate: a forwarded write tells the leader its <see cref="Caller.RefusesLocalTime"/>.</summary>
     public const int LocalTimeRefusals = Release08;
-
-    /// <summary>Gate: the result of a write, which is hashed if it is stored, has a blob for text that is not valid UTF-8.</summary>
-    public const int ExactTexts = Release08;
-
-    /// <summary>Gate: a <see cref="StatisticsUpdate"/> examines at least as many rows as the table had at its last analysis.</summary>
-    public const int GrowingSamples = Release08;
-
-    /// <summary>Gate: the cluster's state contains the entry that has created a token.</summary>
-    public const int TokenEntries = Release08;
 
     /// <summary>Gate: a statement can have an <see cref="ImportPart"/>.</summary>
     public const int Imports = Release08;

@@ -20,7 +20,7 @@ internal sealed record DatabaseOptions
     public static readonly TimeSpan RequestRetention = TimeSpan.FromHours(24);
 
     /// <summary>
-    /// Maximum number of idempotency keys in a database before <see cref="Commands.ProtocolVersion.LastingKeys"/>; the oldest are forgotten
+    /// Maximum number of idempotency keys in a database without <see cref="Commands.EntryRules.HasLastingKeys"/>; the oldest are forgotten
     /// first.
     /// </summary>
     public const long RememberedCountMax = 1_000_000;

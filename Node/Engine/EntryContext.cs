@@ -23,6 +23,9 @@ internal readonly record struct EntryContext(
     long? KeyBytesMax = null
 )
 {
+    /// <inheritdoc cref="EntryRules"/>
+    public EntryRules Rules => new(Protocol);
+
     /// <summary>The context in which the leader has executed a batch, which is now in the log at an index.</summary>
     public static EntryContext Of(long index, WriteBatch batch) =>
         new(index, batch.TimeMs, batch.Seed, batch.ChangesBytesMax, batch.RememberedBytesMax, batch.Protocol, batch.SteadySinceMs);

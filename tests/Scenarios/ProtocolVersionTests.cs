@@ -54,7 +54,7 @@ public sealed class ProtocolVersionTests
         );
     }
 
-    /// <summary>The rule that shows the version is <see cref="ProtocolVersion.ExactTexts"/>.</summary>
+    /// <summary>The rule that shows the version is <see cref="EntryRules.HasExactTexts"/>.</summary>
     [Scenario]
     public async Task Interactive_transaction_follows_the_protocol_of_the_cluster_without_another_write()
     {

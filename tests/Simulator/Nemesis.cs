@@ -281,7 +281,7 @@ internal sealed class Nemesis
     private void SetWrongClock(SimulatedMachine machine)
     {
         var minutes = Random.Next(-120, 120);
-        var isShared = minutes % 3 == 0 && _cluster.Running.Any(node => node.Topology.Protocol >= ProtocolVersion.LastingKeys);
+        var isShared = minutes % 3 == 0 && _cluster.Running.Any(node => new EntryRules(node.Topology.Protocol).HasLastingKeys);
         var offset = isShared ? TimeSpan.FromDays(2) : TimeSpan.FromMinutes(minutes);
         machine.Clock.Offset = Note(offset);
         foreach (var other in _cluster.Members.Where(_ => isShared))

@@ -212,6 +212,6 @@ internal sealed class RandomCommands(int seed)
             Scope = new(Text()) { IsExclusive = Next(2) == 0, Others = [.. Many(3, Text)] },
             Previous = Long(),
             Protocol = protocol,
-            SteadySinceMs = protocol >= ProtocolVersion.LastingKeys ? Long() : 0,
+            SteadySinceMs = new EntryRules(protocol).HasLastingKeys ? Long() : 0,
         };
 }

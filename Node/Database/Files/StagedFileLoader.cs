@@ -67,7 +67,7 @@ internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList lis
     public void Load(LoadDatabaseOperation load, EntryContext entry)
     {
         var draft = drafts.Take(load.Staging);
-        if (entry.Protocol < ProtocolVersion.PageChecksums)
+        if (!entry.Rules.StagesChecksums)
         {
             // A committed entry must be applied even if the file has to stay as it is.
             _ = FileChecksums.Add(draft, databases.Options.Extensions);

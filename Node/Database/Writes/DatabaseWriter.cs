@@ -215,7 +215,7 @@ internal sealed class DatabaseWriter : IDisposable
         _changeLog.HasChanges = false;
         try
         {
-            if (entry.TimeMs < AppliedTimeMs && entry.Protocol >= ProtocolVersion.TimeResets)
+            if (entry.TimeMs < AppliedTimeMs && entry.Rules.MayFollowTimeReset)
             {
                 MoveRecordsBack(entry.TimeMs);
             }
@@ -405,7 +405,7 @@ internal sealed class DatabaseWriter : IDisposable
     public void Commit()
     {
         RequireEntry();
-        if (_entry.Protocol >= ProtocolVersion.NoPendingRowsAfterCommit)
+        if (_entry.Rules.DiscardsPendingRows)
         {
             _schema.DiscardPendingRows();
         }

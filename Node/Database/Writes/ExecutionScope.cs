@@ -21,10 +21,8 @@ internal sealed record ExecutionScope(ExecutionMode Mode, WriteRights Rights, Ti
     /// <summary>The write's position in its entry, which gives it different random numbers from the rest of the entry.</summary>
     public int Ordinal { get; private init; }
 
-    /// <summary>
-    /// The <see cref="ProtocolVersion"/> whose rules apply. Feature gates in the writer check this value, never the cluster's state.
-    /// </summary>
-    public int Protocol { get; private init; }
+    /// <summary>The rules of the entry, or those that a transaction expects its entry to have.</summary>
+    public EntryRules Rules { get; private init; }
 
     /// <summary>Whether the statements form a transaction, in which reads and changes of settings are allowed.</summary>
     public bool IsTransaction { get; private init; }
@@ -49,7 +47,7 @@ internal sealed record ExecutionScope(ExecutionMode Mode, WriteRights Rights, Ti
                 TimeMs = write.Offline?.TimeMs ?? entry.TimeMs,
                 Seed = write.Offline?.Seed ?? entry.Seed,
                 Ordinal = write.Offline is null ? ordinal : 0,
-                Protocol = entry.Protocol,
+                Rules = entry.Rules,
                 IsTransaction = write.IsTransaction,
 
                 // Rows are also needed for storing with an idempotency key, and for the leader's check of an offline write.
@@ -65,7 +63,7 @@ internal sealed record ExecutionScope(ExecutionMode Mode, WriteRights Rights, Ti
         {
             TimeMs = transaction.TimeMs,
             Seed = transaction.Seed,
-            Protocol = protocol,
+            Rules = new(protocol),
             IsTransaction = true,
             IsInteractive = true,
             CollectsRows = Mode == ExecutionMode.Step,

@@ -185,7 +185,7 @@ internal sealed class IdempotencyStore(
     /// <summary>On the leader, the error for a write whose new key cannot be kept until it expires; otherwise null.</summary>
     public Failure? FindRefusal(WriteCommand command, EntryContext entry)
     {
-        if (command.IdempotencyKey is null || entry is not { Protocol: >= ProtocolVersion.LastingKeys, KeyBytesMax: { } keyBytesMax })
+        if (command.IdempotencyKey is null || entry is not { Rules.HasLastingKeys: true, KeyBytesMax: { } keyBytesMax })
         {
             return null;
         }
@@ -237,7 +237,7 @@ internal sealed class IdempotencyStore(
 
         var bytesAdded = Encoding.UTF8.GetByteCount(key) + results.Length;
         var (count, bytes) = ReadTotals();
-        var (roomBytes, keepsKeys) = ((entry.RememberedBytesMax ?? bytesMax) - bytesAdded, entry.Protocol >= ProtocolVersion.LastingKeys);
+        var (roomBytes, keepsKeys) = ((entry.RememberedBytesMax ?? bytesMax) - bytesAdded, entry.Rules.HasLastingKeys);
 
         // The row exists if the key has expired, or if the last result of its session has another size.
         Forget(key, ref count, ref bytes);
@@ -277,7 +277,7 @@ internal sealed class IdempotencyStore(
         delete.Bind(1, clock.OldestKeptMs).Run();
 
         // Record the time that has passed, or frequent restarts would keep the keys of an idle database forever.
-        if (entry.Protocol >= ProtocolVersion.LastingKeys && FindOldest() is not null)
+        if (entry.Rules.HasLastingKeys && FindOldest() is not null)
         {
             StoreClock(clock);
         }
@@ -367,7 +367,7 @@ internal sealed class IdempotencyStore(
     private KeyClock ReadClock(EntryContext entry)
     {
         var clock = new KeyClock(entry.TimeMs, LagMs: 0, ResultsFromMs: 0, HasNewLag: false);
-        if (entry.Protocol >= ProtocolVersion.LastingKeys && _readClock.Step() && !_readClock.IsNull(0))
+        if (entry.Rules.HasLastingKeys && _readClock.Step() && !_readClock.IsNull(0))
         {
             // The time between the newest row and the start of the steady period may be a jump, so at most a minute of it counts. If the
             // log's time was reset, the lag shrinks, so that the time of the keys does not go backwards.

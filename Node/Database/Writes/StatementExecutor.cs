@@ -134,7 +134,7 @@ internal sealed class StatementExecutor(
             throw new InvalidOperationException("An execution scope is already open.");
         }
 
-        if (scope.Protocol >= ProtocolVersion.NoPendingRowsAfterCommit)
+        if (scope.Rules.DiscardsPendingRows)
         {
             schema.ReopenContentlessTables();
         }
@@ -202,7 +202,7 @@ internal sealed class StatementExecutor(
         _runner.KeptBytesLeft = scope?.Rights.ResultBytesMax ?? 0;
         _runner.ResultMemory = scope?.Rights.ResultMemory;
         _runner.RefusesLocalTime = scope?.Rights.RefusesLocalTime == true;
-        _runner.ReplacesInvalidText = scope?.Protocol < ProtocolVersion.ExactTexts;
+        _runner.ReplacesInvalidText = scope is { Rules.HasExactTexts: false };
         (connection.Authorizer.IsDescribing, connection.Authorizer.Bypass) = (false, true);
         connection.Authorizer.IsReplaying = scope?.Mode == ExecutionMode.Replay;
         connection.MayRequestMaintenance =

@@ -17,7 +17,7 @@ internal sealed class StatisticsTable(Connection connection, WriterSchema schema
     /// </summary>
     private const int SampleMin = 100_000;
 
-    /// <summary>The sample before <see cref="ProtocolVersion.GrowingSamples"/>, as in <c>PRAGMA optimize</c>.</summary>
+    /// <summary>The sample without <see cref="EntryRules.HasGrowingSamples"/>, as in <c>PRAGMA optimize</c>.</summary>
     private const int FixedSample = 2000;
 
     /// <summary>The most rows to examine in an index that has no statistics to lose. That takes a fraction of a second.</summary>
@@ -71,7 +71,7 @@ internal sealed class StatisticsTable(Connection connection, WriterSchema schema
 
     /// <summary>Analyzes tables and indexes within a write. The results depend only on rows, so all replicas get the same.</summary>
     /// <returns>Why one of them cannot be analyzed, or null.</returns>
-    public Failure? Analyze(IEnumerable<string> names, int protocol)
+    public Failure? Analyze(IEnumerable<string> names, EntryRules rules)
     {
         schema.OnChanging(isAnalyze: true);
         try
@@ -85,10 +85,9 @@ internal sealed class StatisticsTable(Connection connection, WriterSchema schema
 
         Failure? AnalyzeOne(string name)
         {
-            var rowCount =
-                protocol < ProtocolVersion.GrowingSamples
-                    ? FixedSample
-                    : Math.Clamp(Exists(connection) ? SampleOf(name) : 0, SampleMin, int.MaxValue);
+            var rowCount = rules.HasGrowingSamples
+                ? Math.Clamp(Exists(connection) ? SampleOf(name) : 0, SampleMin, int.MaxValue)
+                : FixedSample;
             connection.RunInternal($"PRAGMA analysis_limit = {rowCount}");
             return connection.RunForClient($"ANALYZE main.{SqlName.Quote(name)}");
         }

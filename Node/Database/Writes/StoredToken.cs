@@ -29,8 +29,8 @@ internal sealed record StoredToken(
     public string Id { get; } = IdOf(Hash.Span);
 
     /// <summary>
-    /// The entry that has created it. Null if that is not recorded: before <see cref="ProtocolVersion.TokenEntries"/>, and if it has come
-    /// from another cluster, together with its databases.
+    /// The entry that has created it. Null without <see cref="EntryRules.RecordsTokenEntries"/>, and if it has come from another cluster,
+    /// together with its databases.
     /// </summary>
     public long? CreatedIndex { get; init; }
 
@@ -58,7 +58,7 @@ internal sealed record StoredToken(
     public static StoredToken Of(CreateTokenOperation create, EntryContext entry) =>
         Of(create, entry.TimeMs) with
         {
-            CreatedIndex = entry.Protocol >= ProtocolVersion.TokenEntries ? entry.Index : null,
+            CreatedIndex = entry.Rules.RecordsTokenEntries ? entry.Index : null,
         };
 
     /// <summary>The token that another cluster has described with <see cref="ToArriving"/>.</summary>

@@ -177,7 +177,7 @@ internal sealed class WriteExecutor(
         }
 
         _requests.Store(command, entry, bytes);
-        hash = entry.Protocol >= ProtocolVersion.HashedResults && results.Length > 0 ? XxHash3.HashToUInt64(bytes) : 0;
+        hash = entry.Rules.HashesResults && results.Length > 0 ? XxHash3.HashToUInt64(bytes) : 0;
         return null;
     }
 
@@ -218,13 +218,13 @@ internal sealed class WriteExecutor(
     {
         savepoint.Begin(ordinal);
         changeLog.Purge(entry, upToMs);
-        if (entry.Protocol >= ProtocolVersion.ResultPurges)
+        if (entry.Rules.PurgesResults)
         {
             _requests.ForgetExpired(entry);
         }
 
         staged.ForgetAbandoned(entry);
-        if (upToMs == long.MaxValue && entry.Protocol >= ProtocolVersion.LastingKeys)
+        if (upToMs == long.MaxValue && entry.Rules.HasLastingKeys)
         {
             _requests.ForgetAllResults();
         }
@@ -236,7 +236,7 @@ internal sealed class WriteExecutor(
     private WriteOutcome UpdateStatistics(EntryContext entry, List<string> tables, int ordinal)
     {
         savepoint.Begin(ordinal);
-        if (statistics.Analyze(tables, entry.Protocol) is { } failure)
+        if (statistics.Analyze(tables, entry.Rules) is { } failure)
         {
             savepoint.Rollback();
             return new WriteOutcome.Failed(failure);

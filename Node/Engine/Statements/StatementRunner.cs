@@ -26,7 +26,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
     /// <inheritdoc cref="Caller.RefusesLocalTime"/>
     public bool RefusesLocalTime { get; set; }
 
-    /// <summary>Whether text that is not valid UTF-8 gets replacement characters; see <see cref="ProtocolVersion.ExactTexts"/>.</summary>
+    /// <summary>Whether text that is not valid UTF-8 gets replacement characters; see <see cref="EntryRules.HasExactTexts"/>.</summary>
     public bool ReplacesInvalidText { get; set; }
 
     /// <summary>The total result bytes that the next statements may return.</summary>
