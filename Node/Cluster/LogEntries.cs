@@ -29,26 +29,6 @@ internal static class LogEntries
             _ => null,
         };
 
-    /// <summary>
-    /// Refuses a log that begins with entries of an unsupported protocol. This node may have applied them already, but a new member would
-    /// receive them too. At this point the operator can still remove them with the previous release, which is no longer possible after the
-    /// upgrade.
-    /// </summary>
-    /// <exception cref="OutdatedDataException">The log contains such an entry.</exception>
-    public static void RequireSupportedEntries(this ILogStore log)
-    {
-        for (var index = log.BaseIndex.Next; index <= log.LastIndex; index = index.Next)
-        {
-            switch (log.Read(index, index, bytesMax: 0)[0].ReadCommand())
-            {
-                case { IsSupported: false }:
-                    throw new OutdatedDataException($"Entry {index} of the Raft log");
-                case WriteBatch { Protocol: >= ProtocolVersion.Oldest }:
-                    return;
-            }
-        }
-    }
-
     /// <summary>The files that the entries after one index, up to another, may change; null for all.</summary>
     public static IReadOnlySet<string>? FindChanged(this ILogStore log, LogIndex after, LogIndex last)
     {

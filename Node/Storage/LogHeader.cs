@@ -19,12 +19,9 @@ internal readonly record struct LogHeader(long Generation, long Salt, long Start
     public const long NewestFormat = 11;
 
     /// <summary>The format of a new log, which the previous release can read.</summary>
-    public const long CompatibleFormat = ChecksumFormat;
+    public const long CompatibleFormat = 10;
 
-    /// <summary>The first format of a node whose databases have checksums. DistDb 0.6 would write pages without updating them.</summary>
-    public const long ChecksumFormat = 10;
-
-    /// <summary>The oldest format that can be read. A log of DistDb 0.5 has it until the node has learned its cluster's protocol.</summary>
+    /// <summary>The oldest format that can be read. The node raises it before it opens its databases.</summary>
     public const long OldestFormat = 7;
 
     /// <summary>The space for both copies.</summary>

@@ -17,6 +17,9 @@ internal sealed partial class ChecksumUpgrade(NodeFolder folder, SqliteExtension
     /// <summary>The file in which DistDb 0.6 listed the databases that were known to differ.</summary>
     public const string DifferencesName = "differences";
 
+    /// <summary>The first format of a node whose databases have checksums. DistDb 0.6 would write pages without updating them.</summary>
+    private const long LogFormat = 10;
+
     private static readonly TimeSpan _progressInterval = TimeSpan.FromSeconds(5);
 
     /// <summary>Rewrites the databases that need it. They must be closed.</summary>
@@ -25,13 +28,13 @@ internal sealed partial class ChecksumUpgrade(NodeFolder folder, SqliteExtension
     public void Run(RaftStorage log)
     {
         var marker = Path.Combine(folder.Path, MarkerName);
-        if (log.Format < LogHeader.ChecksumFormat)
+        if (log.Format < LogFormat)
         {
             RequireNoDifferences();
 
             // The format must change before any database does, so that DistDb 0.6 refuses this directory.
             DurableFile.Write(marker, "");
-            log.RaiseFormat(LogHeader.ChecksumFormat);
+            log.RaiseFormat(LogFormat);
         }
 
         if (File.Exists(marker) && TryAddToAll())

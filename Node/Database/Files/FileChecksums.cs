@@ -64,7 +64,7 @@ internal static class FileChecksums
     }
 
     /// <summary>
-    /// Rewrites a database file of DistDb 0.6 with checksums. A crash leaves the old or the new file, after
+    /// Rewrites a database file so that its pages have checksums. A crash leaves the old or the new file, after
     /// <see cref="FileReplacement.Recover"/>. Does nothing if the file already has checksums.
     /// </summary>
     /// <param name="extensions">The extensions that the database may use.</param>

@@ -46,7 +46,7 @@ internal sealed class ClusterState(Connection connection) : IDisposable
         // See MoveTable.
         "CREATE TABLE IF NOT EXISTS _distdb_moves(name TEXT PRIMARY KEY, id BLOB NOT NULL, state INTEGER NOT NULL, "
             + "other_cluster BLOB NOT NULL, address TEXT) WITHOUT ROWID",
-        // DistDb 0.6 stored the outcomes of its votes here.
+        // Only the files of earlier releases have this table (ADR 31).
         "DROP TABLE IF EXISTS _distdb_overruled",
     ];
 

@@ -6,7 +6,7 @@ namespace DistDb.Node.Database.Writes;
 
 /// <summary>
 /// Stores the cluster's <see cref="Lineage"/> in the cluster's file (ADR 57). It uses rows of <c>_distdb_settings</c>, because a table of
-/// its own would make the file differ from that of a node with DistDb 0.5 during an upgrade. Each method throws a
+/// its own would make the file differ from that of a node with an earlier release during an upgrade. Each method throws a
 /// <see cref="StorageFailedException"/> if the storage fails.
 /// </summary>
 internal sealed class LineageTable(Connection connection)

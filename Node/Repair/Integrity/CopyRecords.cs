@@ -14,7 +14,7 @@ namespace DistDb.Node.Repair.Integrity;
 /// <code>
 /// copies    lines "index 0 is-complete name arrival"; the last one of a file counts
 /// </code>
-/// Version 0.6 used the second field for something else, and did not record the arrival.
+/// Older lines have another value in the second field, and no arrival (ADR 31).
 /// </summary>
 internal sealed class CopyRecords
 {
