@@ -82,7 +82,7 @@ internal sealed partial record BackupList(
     /// <inheritdoc cref="IBackupSnapshot.UploadIndex"/>
     public long? UploadIndex { get; init; }
 
-    /// <summary>Whether the node that made it was archiving its log; null before version 0.7.</summary>
+    /// <summary>Whether the node that made it was archiving its log; null in <see cref="OldFormats"/>.</summary>
     public bool? HasArchive { get; init; }
 
     /// <summary>When the shared objects were checked for this backup. The next check continues from there.</summary>

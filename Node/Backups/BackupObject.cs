@@ -14,7 +14,7 @@ internal sealed record BackupObject(string Name, string Sha256)
 
     private const int RandomDigits = 16;
 
-    /// <summary>Its size in the target, after encryption; null if DistDb 0.5 has written it.</summary>
+    /// <summary>Its size in the target, after encryption; null in <see cref="OldFormats"/>.</summary>
     public long? Bytes { get; init; }
 
     /// <summary>Several small objects at a time hide the delays of a store. Each needs room on the disk, and a buffer.</summary>

@@ -9,7 +9,7 @@ namespace DistDb.Node.Commands;
 /// takes another cluster's data for its own.
 /// </summary>
 /// <param name="Id">Random. Unless the cluster has continued from an old copy of its directories, it equals the cluster's id.</param>
-/// <param name="Branch">Where it has left its parent; null if it began without data, or if DistDb 0.5 has begun it.</param>
+/// <param name="Branch">Where it has left its parent; null if it began without data, or if that was not recorded.</param>
 internal sealed record Timeline(Guid Id, Branch? Branch = null)
 {
     /// <summary>The length of a <see cref="ShortId"/>.</summary>

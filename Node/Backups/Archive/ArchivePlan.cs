@@ -242,10 +242,7 @@ internal sealed class ArchivePlan
 
         if (!batch!.IsSupported)
         {
-            throw new PointInTimeException(
-                $"Entry {archived.Entry.Index} of the archive uses the protocol of DistDb 0.4, which is no longer supported. Use a later "
-                    + "backup, or restore this point with DistDb 0.5.0."
-            );
+            throw OldFormats.Unsupported(archived.Entry.Index);
         }
 
         _spool.Add(archived, names);

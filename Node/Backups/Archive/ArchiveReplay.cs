@@ -241,9 +241,9 @@ internal sealed class ArchiveReplay : IDisposable
     /// <summary>Executes an entry's writes in their database.</summary>
     private void Replay(ArchivedEntry archived, WriteBatch batch, EntryContext context, DatabaseWriter writer)
     {
-        if (archived.HadOtherResult)
+        if (archived.Obstacle is { } obstacle)
         {
-            throw CannotPass(context.Index, "the nodes of DistDb 0.6 chose a different result for it than their leader");
+            throw CannotPass(context.Index, obstacle);
         }
 
         try

@@ -66,10 +66,14 @@ internal sealed class ArchiveSegmentReader : IDisposable
     }
 
     /// <summary>Lists its entries without reading their data, so that damage in some entries hides nothing about the others.</summary>
-    /// <returns>For each entry, the checksum if it is a write, and whether it had another result. Nothing is verified.</returns>
-    public IEnumerable<(LogIndex Index, long? Write, bool HadOtherResult)> List() =>
-        PlainSqlite.Read(_connection, "SELECT idx, kind, checksum, overruled IS NOT NULL FROM entries", row =>
-            (new LogIndex(row.GetInt64(0)), row.GetInt64(1) == (long)EntryKind.Command ? row.GetInt64(2) : (long?)null, row.GetBoolean(3))
+    /// <returns>For each entry, the checksum if it is a write, and its obstacle. Nothing is verified.</returns>
+    public IEnumerable<(LogIndex Index, long? Write, string? Obstacle)> List() =>
+        PlainSqlite.Read(_connection, "SELECT idx, kind, checksum, overruled FROM entries", row =>
+            (
+                new LogIndex(row.GetInt64(0)),
+                row.GetInt64(1) == (long)EntryKind.Command ? row.GetInt64(2) : (long?)null,
+                OldFormats.ReadObstacle(row, 3)
+            )
         );
 
     /// <summary>Reads and verifies its entries from an index on.</summary>
@@ -87,7 +91,7 @@ internal sealed class ArchiveSegmentReader : IDisposable
                 throw Damaged(_segment, $"entry {next} is corrupted");
             }
 
-            var entry = new ArchivedEntry(row.ToEntry(), Sqlite, HadOtherResult: !rows.IsDBNull(5));
+            var entry = new ArchivedEntry(row.ToEntry(), Sqlite, OldFormats.ReadObstacle(rows, 5));
             next = next.Next;
             yield return entry;
         }
@@ -106,9 +110,7 @@ internal sealed class ArchiveSegmentReader : IDisposable
     private (string Sqlite, Timeline Timeline, long? PreviousWrite) ReadHeader()
     {
         using var select = _connection.CreateCommand();
-
-        // Segments of 0.5 lack the last two columns.
-        select.CommandText = "SELECT *, NULL, NULL FROM piece";
+        select.CommandText = OldFormats.SelectSegmentHeader;
         using var row = select.ExecuteReader();
         if (!row.Read() || row.FieldCount < 10)
         {

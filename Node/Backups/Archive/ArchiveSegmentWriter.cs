@@ -17,7 +17,7 @@ namespace DistDb.Node.Backups.Archive;
 ///            first_time_ms, last_time_ms (NULL if no entry has a time), sqlite TEXT,
 ///            branch TEXT (NULL, or the timeline's Branch), previous_write (NULL, or the LastWrite before first_index)
 /// entries    idx INTEGER PRIMARY KEY, term, kind, checksum, data BLOB,
-///            overruled (NULL, unless nodes of DistDb 0.6 have voted for another result)
+///            overruled (NULL; see OldFormats)
 /// </code>
 /// </summary>
 internal sealed class ArchiveSegmentWriter : IDisposable
@@ -86,8 +86,8 @@ internal sealed class ArchiveSegmentWriter : IDisposable
                 "CREATE TABLE entries(idx INTEGER PRIMARY KEY, term INTEGER NOT NULL, kind INTEGER NOT NULL, "
                     + "checksum INTEGER NOT NULL, data BLOB NOT NULL, overruled INTEGER)"
             );
-            _insert.CommandText = "INSERT INTO entries VALUES ($idx, $term, $kind, $checksum, $data, $other)";
-            foreach (var name in (string[])["$idx", "$term", "$kind", "$checksum", "$data", "$other"])
+            _insert.CommandText = "INSERT INTO entries VALUES ($idx, $term, $kind, $checksum, $data, NULL)";
+            foreach (var name in (string[])["$idx", "$term", "$kind", "$checksum", "$data"])
             {
                 _insert.Parameters.Add(new() { ParameterName = name });
             }
@@ -109,7 +109,7 @@ internal sealed class ArchiveSegmentWriter : IDisposable
     /// <exception cref="SqliteException">The file cannot be written; discard the segment.</exception>
     public void Add(ArchivedEntry archived)
     {
-        var (entry, sqlite, hadOtherResult) = archived;
+        var (entry, sqlite, _) = archived;
         Invariant.Check(_first is null || entry.Index == _last.Next, "a segment has no gaps");
         Invariant.Check(sqlite == _sqlite, "all entries of a segment were executed by the same SQLite version");
         _insert.Parameters[0].Value = entry.Index.Value;
@@ -117,7 +117,6 @@ internal sealed class ArchiveSegmentWriter : IDisposable
         _insert.Parameters[2].Value = (long)entry.Kind;
         _insert.Parameters[3].Value = Checksum.OfEntry(entry);
         _insert.Parameters[4].Value = entry.Data.ToArray();
-        _insert.Parameters[5].Value = hadOtherResult ? 1 : DBNull.Value;
         _insert.ExecuteNonQuery();
         if (ArchivePlan.TimeOf(entry) is { } timeMs)
         {

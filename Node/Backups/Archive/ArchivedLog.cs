@@ -16,8 +16,8 @@ internal sealed class ArchivedLog
     private readonly ArchiveDownloads _downloads;
     private readonly Dictionary<ArchiveSegment, PointInTimeException> _failures = [];
 
-    // The entries that had another result, in the segments that were searched for them.
-    private readonly HashSet<LogIndex> _hadOtherResult = [];
+    // The obstacles of entries, in the segments that were searched for them.
+    private readonly Dictionary<LogIndex, string> _obstacles = [];
 
     private ArchivedLog(IReadOnlyList<TimelinePart> parts, List<ArchiveSegment> pieces, ArchiveDownloads downloads) =>
         (_parts, _pieces, _downloads) = (parts, pieces, downloads);
@@ -131,12 +131,10 @@ internal sealed class ArchivedLog
                     }
 
                     (next, lastWrite) = (next.Next, write ?? lastWrite);
-                    yield return _hadOtherResult.Contains(entries.Current.Entry.Index)
-                        ? entries.Current with
-                        {
-                            HadOtherResult = true,
-                        }
-                        : entries.Current;
+                    yield return entries.Current with
+                    {
+                        Obstacle = _obstacles.GetValueOrDefault(entries.Current.Entry.Index) ?? entries.Current.Obstacle,
+                    };
                 }
             }
 
@@ -208,9 +206,8 @@ internal sealed class ArchivedLog
         );
 
     /// <summary>
-    /// Lists the writes of a segment that overlaps the one being read, and notes its entries that had another result. In DistDb 0.6, only
-    /// the winners of a vote recorded that. With the loser's backup and segment alone, the restore would silently have data that the
-    /// cluster has rejected.
+    /// Lists the writes of a segment that overlaps the one being read, and notes its obstacles. Not every node has recorded an obstacle,
+    /// and with the files of such a node alone, the restore would silently have data that the cluster has rejected.
     /// </summary>
     private Dictionary<LogIndex, long?> List(ArchiveSegment piece)
     {
@@ -218,12 +215,12 @@ internal sealed class ArchivedLog
         Try(piece, () =>
         {
             using var reader = new ArchiveSegmentReader(piece, _downloads);
-            foreach (var (index, write, hadOtherResult) in reader.List().Where(entry => entry.Index <= piece.LastUsed))
+            foreach (var (index, write, obstacle) in reader.List().Where(entry => entry.Index <= piece.LastUsed))
             {
                 writes[index] = write;
-                if (hadOtherResult)
+                if (obstacle is not null)
                 {
-                    _hadOtherResult.Add(index);
+                    _obstacles[index] = obstacle;
                 }
             }
 

@@ -23,13 +23,13 @@ internal sealed class EntrySpool(string path) : IDisposable
     /// <param name="names">The names under which it is found.</param>
     public void Add(ArchivedEntry archived, IEnumerable<string> names)
     {
-        var (entry, sqlite, hadOtherResult) = archived;
+        var (entry, sqlite, obstacle) = archived;
         var start = _buffer.BytesWritten;
         _buffer.WriteSigned(entry.Term.Value);
         _buffer.WriteByte((byte)entry.Kind);
         _buffer.WriteBytes(entry.Data.Span);
         _buffer.WriteText(sqlite);
-        _buffer.WriteBool(hadOtherResult);
+        _buffer.WriteOptionalText(obstacle);
         foreach (var name in names)
         {
             var places = _places.GetValueOrDefault(name) ?? (_places[name] = []);
@@ -61,7 +61,7 @@ internal sealed class EntrySpool(string path) : IDisposable
     private static ArchivedEntry Decode(long index, WireReader reader)
     {
         Entry entry = new(new(index), new(reader.ReadSigned()), (EntryKind)reader.ReadByte(), reader.ReadBytes());
-        return new(entry, reader.ReadText(), reader.ReadBool());
+        return new(entry, reader.ReadText(), reader.ReadOptionalText());
     }
 
     private void Flush()

@@ -164,9 +164,7 @@ internal static class BackupFile
 /// <summary>Describes a backup.</summary>
 /// <param name="Index">The last log entry that the copy includes.</param>
 /// <param name="TimeMs">That entry's time, in milliseconds since 1970 UTC.</param>
-/// <param name="TimelineId">
-/// The id of that entry's timeline. DistDb 0.5 stored the cluster's id, which is also the id of its only timeline.
-/// </param>
+/// <param name="TimelineId">The id of that entry's timeline.</param>
 /// <param name="ForeignKeys">Whether the database enforces foreign keys.</param>
 /// <param name="SqliteVersion">The version of SQLite that executed its writes; null if unknown.</param>
 internal sealed record BackupDescription(
@@ -182,7 +180,7 @@ internal sealed record BackupDescription(
     [JsonConverter(typeof(BranchConverter))]
     public Branch? Branch { get; init; }
 
-    /// <summary>The database's lasting identity; null if it is unknown, as in the backups of DistDb 0.5.</summary>
+    /// <summary>The database's lasting identity; null if it is unknown, as in early backups.</summary>
     public DatabaseOrigin? Origin { get; init; }
 
     /// <summary>The checksum of the last write in the log up to <see cref="Index"/>, which identifies that log; null if unknown.</summary>

@@ -347,7 +347,7 @@ internal sealed class ImportedFile
 
     /// <summary>
     /// Warns about what will not work on a node, and rejects what would break the node's own tasks. A backup is never rejected, because it
-    /// may be the only copy of a database that version 0.5.0 has imported.
+    /// may be the only copy of a database that an earlier release has imported.
     /// </summary>
     private Failure? RefusalOfUse(FileBudget budget)
     {
