@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Engine;
@@ -14,8 +13,7 @@ namespace DistDb.Node.Database.Writes;
 /// finally <see cref="Commit"/> or <see cref="Rollback"/>.
 /// <para>The writer can also contain the uncommitted changes of one interactive transaction: between two entries, or on top of an entry
 /// that is about to commit it. Those changes are rolled back whenever the writer is needed for something else. The
-/// <see cref="WriterStage"/> records what is currently open. Only <see cref="Move"/> changes the stage, and <see cref="CheckStage"/>
-/// compares it with SQLite's own state after every call that has run statements or changed the stage.</para>
+/// <see cref="WriterStageMachine"/> records what is currently open.</para>
 /// <para><see cref="StatementExecutor"/> decides what state a statement may leave behind in the connection. That class and the writer's
 /// other helpers have no locks of their own, so only the writer may use them.</para>
 /// </summary>
@@ -39,17 +37,14 @@ internal sealed class DatabaseWriter : IDisposable
     private readonly FileCompactor _compactor;
     private readonly WriteSavepoint _savepoint;
     private readonly StatementExecutor _statements;
-    private readonly TransactionSteps _steps;
+    private readonly WriterStageMachine _stage;
     private readonly WriteExecutor _writes;
 
     // The writes that the leader has executed in the open entry. They are executed again if validating a commit rolls them back.
     private readonly List<LoggedWrite> _executed = [];
 
-    private WriterStage _stage;
-
-    // The open entry, and the interactive transaction whose effects are present. The stage determines whether these fields are valid.
+    // The open entry. The stage determines whether it is valid.
     private EntryContext _entry;
-    private TransactionJournal? _present;
 
     // The index of this file's previous entry, which may share a SQLite commit with the open entry.
     private long _previousIndex;
@@ -80,7 +75,8 @@ internal sealed class DatabaseWriter : IDisposable
         _compactor = new(connection, _transaction, options.FreePercentMax);
         _savepoint = new(connection, _transaction, _schema, _changes, _changeLog);
         _statements = new(connection, _cache, _schema, _changes, _compactor, options, foreignKeys);
-        _steps = new(connection, _transaction, _statements);
+        _stage = new(connection, _transaction, _savepoint, _schema, _statements);
+        Steps = new(connection, _stage, _transaction, _savepoint, _statements, _schema, _state, _size, _room);
         _writes = new(
             connection,
             _transaction,
@@ -118,10 +114,10 @@ internal sealed class DatabaseWriter : IDisposable
     /// <c>ON CONFLICT ROLLBACK</c> or <c>RAISE(ROLLBACK)</c>, after changing many pages, for lack of room, or in an entry that has
     /// written to a virtual table. The caller must call <see cref="Rollback"/> and execute the entry again without that write.
     /// </summary>
-    public bool TransactionLost => _stage == WriterStage.EntryLost;
+    public bool TransactionLost => _stage.Current == WriterStage.EntryLost;
 
     /// <summary>Whether an entry is open.</summary>
-    public bool HasEntry => !IsBetweenEntries && _stage != WriterStage.Closed;
+    public bool HasEntry => _stage.HasEntry;
 
     /// <inheritdoc cref="Connection.HasMoved"/>
     internal bool HasMoved => _connection.HasMoved;
@@ -134,6 +130,9 @@ internal sealed class DatabaseWriter : IDisposable
 
     /// <summary>Whether the last commit contains changes for subscribers of the change feed.</summary>
     internal bool HasChanges => _changeLog.HasChanges;
+
+    /// <inheritdoc cref="TransactionSteps"/>
+    public TransactionSteps Steps { get; }
 
     /// <summary>The state of its write-ahead log.</summary>
     internal WriteAheadLog Wal { get; }
@@ -159,10 +158,8 @@ internal sealed class DatabaseWriter : IDisposable
     /// </summary>
     internal bool MayShareCommit => !_schema.IsChangedByEntry && !_schema.HasVirtualTables;
 
-    /// <summary>Whether SQLite's transaction currently contains the uncommitted changes of an interactive transaction.</summary>
-    internal bool HasInteractiveTransaction => _stage is WriterStage.Transaction or WriterStage.TransactionOnEntry;
-
-    private bool IsBetweenEntries => _stage is WriterStage.Idle or WriterStage.Transaction;
+    /// <inheritdoc cref="WriterStageMachine.HasInteractiveTransaction"/>
+    internal bool HasInteractiveTransaction => _stage.HasInteractiveTransaction;
 
     /// <summary>Whether the open entry creates the database. No entry creates <c>main</c>.</summary>
     private bool IsCreatedByEntry => _previousIndex == 0 && System.IO.Path.GetFileNameWithoutExtension(Path) != DatabaseName.Main.Value;
@@ -198,10 +195,10 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">Another process has locked the file, or the storage failed.</exception>
     public void Begin(EntryContext entry)
     {
-        Require(IsBetweenEntries);
+        _stage.Require(_stage.IsBetweenEntries);
         RequireValid(entry, AppliedIndex);
         Suspend();
-        LockAgain();
+        _stage.LockAgain();
         if (_connection.HasMoved)
         {
             throw new DatabaseTamperedException(
@@ -210,7 +207,7 @@ internal sealed class DatabaseWriter : IDisposable
             );
         }
 
-        Move(WriterStage.Entry);
+        _stage.Move(WriterStage.Entry);
         (_previousIndex, _entry, NextMark) = (AppliedIndex, entry, Mark);
         _changeLog.HasChanges = false;
         try
@@ -229,7 +226,7 @@ internal sealed class DatabaseWriter : IDisposable
             throw;
         }
 
-        CheckStage();
+        _stage.Check();
     }
 
     /// <summary>
@@ -238,19 +235,19 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     internal void BeginNext(EntryContext entry)
     {
-        RequireEntry();
+        _stage.RequireEntry();
         RequireValid(entry, _entry.Index);
         _changeLog.End(_entry, isNew: IsCreatedByEntry);
         (_previousIndex, _entry) = (_entry.Index, entry);
         _changeLog.Begin(_entry, _previousIndex, HasContent);
-        CheckStage();
+        _stage.Check();
     }
 
     /// <summary>Gives the open entry its position in the log, which the leader learns only after the execution.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     internal void Renumber(long index)
     {
-        RequireEntry();
+        _stage.RequireEntry();
         if (index != _entry.Index)
         {
             RequireValid(_entry with { Index = index }, _previousIndex);
@@ -259,7 +256,7 @@ internal sealed class DatabaseWriter : IDisposable
             _entry = _entry with { Index = index };
         }
 
-        CheckStage();
+        _stage.Check();
     }
 
     /// <summary>On the leader, executes a client's write, completely or not at all.</summary>
@@ -269,7 +266,7 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public WriteOutcome Execute(WriteCommand command, int ordinal, WriteRights rights, TimeSpan limit)
     {
-        RequireEntry();
+        _stage.RequireEntry();
         WriteOutcome outcome = null!;
         if (command.Operation is not null)
         {
@@ -286,7 +283,7 @@ internal sealed class DatabaseWriter : IDisposable
             _executed.Add(new(logged is null ? command : command with { Statements = logged }, effect));
         }
 
-        EndWrite();
+        _stage.EndWrite();
         return outcome;
 
         long? Run() =>
@@ -305,11 +302,9 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public Failure? Confirm(TransactionJournal transaction, WriteRights rights, TimeSpan limit)
     {
-        RequireEntry();
+        _stage.RequireEntry();
         transaction.Protocol = _entry.Protocol;
-        var failure = RunSteps(rights, () =>
-            MakePresent(transaction, rights, limit) is { } lost ? new(null, lost, IsOver: true) : default
-        ).Failure;
+        var failure = Steps.CompareOnEntry(transaction, _executed.Count > 0 ? _entry.TimeMs : null, rights, limit);
         try
         {
             Restore();
@@ -319,7 +314,7 @@ internal sealed class DatabaseWriter : IDisposable
         {
             // Nothing was proposed yet, so the caller can execute the other writes again.
             _transaction.Rollback();
-            EndWrite();
+            _stage.EndWrite();
             return TransactionJournal.Irreproducible;
         }
     }
@@ -356,9 +351,9 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public WriteOutcome Apply(LoggedWrite write, int ordinal, bool collectRows, CancellationToken interruption = default)
     {
-        RequireEntry();
+        _stage.RequireEntry();
         var outcome = _writes.Replay(_entry, write, ordinal, collectRows, interruption);
-        EndWrite();
+        _stage.EndWrite();
         interruption.ThrowIfCancellationRequested();
 
         // An extension may have hidden the error. In that case the outcome is not the write's real outcome, and must not count as a
@@ -382,7 +377,7 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     internal RecomputeReport Recompute()
     {
-        RequireEntry();
+        _stage.RequireEntry();
         var content = new ComputedContent(_connection);
         var report = content.Recompute();
         if (content.HasStoredColumns())
@@ -391,7 +386,7 @@ internal sealed class DatabaseWriter : IDisposable
             ReplaceChanges();
         }
 
-        CheckStage();
+        _stage.Check();
         return report;
     }
 
@@ -404,7 +399,7 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void Commit()
     {
-        RequireEntry();
+        _stage.RequireEntry();
         if (_entry.Rules.DiscardsPendingRows)
         {
             _schema.DiscardPendingRows();
@@ -415,12 +410,12 @@ internal sealed class DatabaseWriter : IDisposable
         _state.StoreApplied(_entry.Index, _entry.TimeMs);
         _transaction.Commit();
         _changeLog.Ended(isCommitted: true);
-        Move(WriterStage.Idle);
+        _stage.Move(WriterStage.Idle);
         _schema.EndEntry(isCommitted: true);
         _state.OnCommitted(_entry.Index, _entry.TimeMs);
         _transaction.Begin();
         Cluster?.EndEntry(isCommitted: true);
-        CheckStage();
+        _stage.Check();
     }
 
     /// <summary>
@@ -462,12 +457,12 @@ internal sealed class DatabaseWriter : IDisposable
         Suspend();
         _transaction.Rollback();
         _executed.Clear();
-        Move(WriterStage.Idle);
+        _stage.Move(WriterStage.Idle);
         Cluster?.EndEntry(isCommitted: false);
         _changeLog.Ended(isCommitted: false);
         _schema.EndEntry(isCommitted: false);
         _transaction.Begin();
-        CheckStage();
+        _stage.Check();
     }
 
     /// <summary>Whether the database has anything other than internal tables.</summary>
@@ -487,25 +482,25 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public long? Checkpoint()
     {
-        Require(IsBetweenEntries);
+        _stage.Require(_stage.IsBetweenEntries);
         Suspend();
 
         // SQLite does not allow a checkpoint within a transaction.
         _transaction.Rollback();
         var isWhole = Wal.Checkpoint();
         _transaction.Begin();
-        CheckStage();
+        _stage.Check();
         return isWhole ? AppliedIndex : null;
     }
 
     /// <inheritdoc cref="WriteAheadLog.Restart"/>
     internal void RestartWal(Func<Action>? markReads)
     {
-        Require(_stage == WriterStage.Idle);
+        _stage.Require(_stage.Current == WriterStage.Idle);
         _transaction.Rollback();
         Wal.Restart(markReads);
         _transaction.Begin();
-        CheckStage();
+        _stage.Check();
     }
 
     /// <summary>
@@ -518,7 +513,7 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public bool Compact()
     {
-        Require(IsBetweenEntries);
+        _stage.Require(_stage.IsBetweenEntries);
         if (HasInteractiveTransaction || !_connection.InTransaction)
         {
             // Do not compact now, because an open interactive transaction would have to be executed again.
@@ -543,53 +538,8 @@ internal sealed class DatabaseWriter : IDisposable
     /// <inheritdoc cref="Connection.ReleaseCache"/>
     public void ReleaseCache() => _connection.ReleaseCache();
 
-    /// <summary>
-    /// Executes a statement of an interactive transaction, so that its client sees the result. No other client sees it. No entry
-    /// may be open.
-    /// </summary>
-    /// <param name="transaction">The transaction. It is rolled back if one of its earlier results has changed.</param>
-    /// <param name="statement">A single statement other than BEGIN, COMMIT and ROLLBACK.</param>
-    /// <param name="rights">The client's permissions, and its limit of result bytes.</param>
-    /// <param name="limit">The time limit of the statement.</param>
-    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public StepOutcome Step(TransactionJournal transaction, Statement statement, WriteRights rights, TimeSpan limit) =>
-        RunSteps(rights, () => Resume(transaction, rights, limit) ?? _steps.Step(transaction, statement, rights, limit));
-
-    /// <summary>Reapplies a transaction's changes without running a new statement, and compares its results if necessary.</summary>
-    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public StepOutcome Check(TransactionJournal transaction, WriteRights rights, TimeSpan limit) =>
-        RunSteps(rights, () => Resume(transaction, rights, limit) ?? default);
-
-    /// <summary>Returns the parameters and columns of a statement without executing it.</summary>
-    /// <returns>The result is a <see cref="StatementDescription"/>.</returns>
-    /// <inheritdoc cref="Step" path="/param"/>
-    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public StepOutcome Describe(TransactionJournal transaction, Statement statement, WriteRights rights, TimeSpan limit) =>
-        RunSteps(rights, () => Resume(transaction, rights, limit) ?? _statements.Describe(transaction, statement, rights));
-
-    /// <summary>Rolls back the effects of the current interactive transaction, if there is one, until it continues.</summary>
-    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public void Suspend()
-    {
-        if (!HasInteractiveTransaction)
-        {
-            return;
-        }
-
-        Move(HasEntry ? WriterStage.Entry : WriterStage.Idle);
-        try
-        {
-            _savepoint.Rollback();
-        }
-        finally
-        {
-            _statements.EndTransaction();
-        }
-
-        _schema.EndInteractive();
-        LockAgain();
-        CheckStage();
-    }
+    /// <inheritdoc cref="WriterStageMachine.Suspend"/>
+    public void Suspend() => _stage.Suspend();
 
     /// <summary>
     /// Releases the write lock after an unexpected exception. Only <see cref="Dispose"/> may be called afterwards. Disposing alone would
@@ -598,14 +548,14 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void Abandon()
     {
-        Move(WriterStage.Closed);
+        _stage.Move(WriterStage.Closed);
         _transaction.Rollback();
     }
 
     /// <summary>Closes the file, and rolls back an open entry.</summary>
     public void Dispose()
     {
-        Move(WriterStage.Closed);
+        _stage.Move(WriterStage.Closed);
         _cache.Dispose();
         _writes.Dispose();
         _size.Dispose();
@@ -654,91 +604,6 @@ internal sealed class DatabaseWriter : IDisposable
         Cluster?.Read();
     }
 
-    /// <summary>Executes statements of an interactive transaction. If the disk is too full for them, rolls the transaction back.</summary>
-    private StepOutcome RunSteps(WriteRights rights, Func<StepOutcome> run)
-    {
-        Require(_stage is not (WriterStage.EntryLost or WriterStage.Closed));
-        StepOutcome outcome = default!;
-        _size.Impose();
-        if (_room.Run(rights, Run) is { } refusal)
-        {
-            // The refusal may have interrupted the transaction's own rollback, before the writer forgot its schema.
-            Suspend();
-            _schema.EndInteractive();
-            LockAgain();
-            outcome = new(null, refusal with { Detail = $"{refusal.Detail} The transaction was rolled back." }, IsOver: true);
-        }
-
-        CheckStage();
-        return outcome;
-
-        long? Run()
-        {
-            // Even compiling a statement can make SQLite roll back if memory runs out. The next statement must not autocommit.
-            outcome = run();
-            if (outcome.IsOver || !_connection.InTransaction)
-            {
-                Suspend();
-            }
-
-            return null;
-        }
-    }
-
-    /// <summary>Reapplies a transaction's changes if necessary. Returns null, or the outcome of its request if that fails.</summary>
-    private StepOutcome? Resume(TransactionJournal transaction, WriteRights rights, TimeSpan limit)
-    {
-        Require(IsBetweenEntries);
-        if (_present == transaction && !transaction.MustCompare)
-        {
-            return null;
-        }
-
-        Suspend();
-        return MakePresent(transaction, rights, limit) is { } lost ? new(null, lost, IsOver: true) : null;
-    }
-
-    /// <summary>Begins the savepoint of a transaction, and executes its earlier statements. Returns why they failed, or null.</summary>
-    private Failure? MakePresent(TransactionJournal transaction, WriteRights rights, TimeSpan limit)
-    {
-        LockAgain();
-        _savepoint.Begin(ordinal: 0);
-        Move(HasEntry ? WriterStage.TransactionOnEntry : WriterStage.Transaction, transaction);
-        _statements.BeginTransaction(transaction.Rules.WithoutForeignKeys);
-        var isNewContent = transaction.MustCompare || HasEntry || AppliedIndex > transaction.Position;
-        var contentTimeMs = _executed.Count > 0 ? _entry.TimeMs : Math.Min(AppliedTimeMs, rights.LogTimeMs ?? long.MaxValue);
-        var failure = isNewContent ? _steps.Compare(transaction, contentTimeMs, rights, limit) : _steps.Repeat(transaction, rights);
-        transaction.Position = failure is null && !HasEntry ? Math.Max(transaction.Position, AppliedIndex) : transaction.Position;
-        return failure;
-    }
-
-    /// <summary>Takes the file's write lock again if SQLite has released it, which happens when it rolls back by itself.</summary>
-    private void LockAgain()
-    {
-        if (_connection.InTransaction)
-        {
-            return;
-        }
-
-        if (_stage == WriterStage.Entry)
-        {
-            Move(WriterStage.EntryUndone);
-        }
-
-        _transaction.Begin();
-    }
-
-    /// <summary>Records whether a failed write has rolled back its whole entry.</summary>
-    private void EndWrite()
-    {
-        if (_stage == WriterStage.Entry && !_connection.InTransaction)
-        {
-            Move(WriterStage.EntryLost);
-        }
-
-        CheckStage();
-    }
-
     /// <summary>
     /// Removes an interactive transaction from the open entry. If the transaction has rolled the entry back, executes the entry again.
     /// </summary>
@@ -746,7 +611,7 @@ internal sealed class DatabaseWriter : IDisposable
     private void Restore()
     {
         Suspend();
-        if (_stage != WriterStage.EntryUndone)
+        if (_stage.Current != WriterStage.EntryUndone)
         {
             return;
         }
@@ -780,51 +645,6 @@ internal sealed class DatabaseWriter : IDisposable
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(entry.Index, previousIndex, nameof(entry));
         ArgumentOutOfRangeException.ThrowIfNegative(entry.TimeMs, nameof(entry));
         ArgumentOutOfRangeException.ThrowIfGreaterThan(entry.TimeMs, TimeMsMax, nameof(entry));
-    }
-
-    /// <param name="present">The interactive transaction, if the next stage has one.</param>
-    private void Move(WriterStage next, TransactionJournal? present = null)
-    {
-        Require(
-            (_stage, next)
-                is
-                    (WriterStage.Idle, WriterStage.Entry or WriterStage.Transaction)
-                    or
-                    (WriterStage.Entry, WriterStage.TransactionOnEntry or WriterStage.EntryUndone or WriterStage.EntryLost)
-                    or
-                    (WriterStage.TransactionOnEntry, WriterStage.Entry)
-                    or
-                    (WriterStage.Transaction or WriterStage.Entry or WriterStage.EntryUndone or WriterStage.EntryLost, WriterStage.Idle)
-                    or
-                    (_, WriterStage.Closed),
-            "This change of the stage"
-        );
-        (_stage, _present) = (next, present);
-    }
-
-    /// <summary>Checks that SQLite's state matches the stage, and that the last statements have left no state behind.</summary>
-    private void CheckStage()
-    {
-        // An idle writer may have lost the file's lock in a call that failed. The next call takes the lock again.
-        var agrees = _stage == WriterStage.Idle || _connection.InTransaction == (_stage != WriterStage.EntryLost);
-        Require(agrees, "This state of SQLite's transaction");
-        Require(!_statements.HasScope, "An open execution scope");
-        Require(HasInteractiveTransaction || !_statements.HasTransactionState, "A setting or savepoint of a client");
-    }
-
-    private void RequireEntry([CallerMemberName] string call = "") =>
-        Require(_stage == WriterStage.Entry && _connection.InTransaction, call);
-
-    /// <summary>
-    /// Throws if a call is not allowed in the current stage. Unlike a broken invariant, this bug stops only this database (ADR 44). Every
-    /// replica executes the same statements, so otherwise one tenant could stop all nodes.
-    /// </summary>
-    private void Require(bool isAllowed, [CallerMemberName] string what = "")
-    {
-        if (!isAllowed)
-        {
-            throw new InvalidOperationException($"{what} is not allowed while the writer of {Path} is in the stage {_stage}.");
-        }
     }
 
     /// <summary>Discards the stored changes as part of the open entry, because the content was replaced.</summary>

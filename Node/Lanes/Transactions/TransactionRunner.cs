@@ -360,7 +360,7 @@ internal sealed class TransactionRunner(
         using var lease = databases.LeaseForWriting(database);
 
         // This check comes first, because the reads that it makes unnecessary must not count towards the size limit.
-        var outcome = lease.Writer.Check(journal, rights, limit);
+        var outcome = lease.Writer.Steps.Check(journal, rights, limit);
         if (outcome.IsOver)
         {
             return interruption.IsCancellationRequested ? new(null, Interrupted, IsOver: true) : outcome;
@@ -371,8 +371,8 @@ internal sealed class TransactionRunner(
         journal.DropUnneededReads();
         outcome =
             FindExcess(journal, statement) is { } excess ? new(null, excess)
-            : request.Describes ? lease.Writer.Describe(journal, statement, rights, limit)
-            : lease.Writer.Step(journal, statement, rights, limit);
+            : request.Describes ? lease.Writer.Steps.Describe(journal, statement, rights, limit)
+            : lease.Writer.Steps.Step(journal, statement, rights, limit);
         return interruption.IsCancellationRequested ? new(null, Interrupted, IsOver: true) : outcome;
     }
 

@@ -262,7 +262,12 @@ public sealed class ChangeFeedTests : IDisposable
         var from = _database.Writer.AppliedIndex;
         var transaction = new TransactionJournal(new(Guid.NewGuid(), TestDatabase.StartMs, 5));
         _database
-            .Writer.Step(transaction, TestDatabase.Sql("INSERT INTO t VALUES (1)"), new(MayChangeSchema: true), Timeout.InfiniteTimeSpan)
+            .Writer.Steps.Step(
+                transaction,
+                TestDatabase.Sql("INSERT INTO t VALUES (1)"),
+                new(MayChangeSchema: true),
+                Timeout.InfiniteTimeSpan
+            )
             .Failure.Should()
             .BeNull();
         _database.Do("INSERT INTO t VALUES (2)");

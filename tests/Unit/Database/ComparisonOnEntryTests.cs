@@ -27,7 +27,7 @@ public sealed class ComparisonOnEntryTests : IDisposable
     {
         _database.Do("CREATE TABLE t(a UNIQUE, b)");
         var transaction = new TransactionJournal(new(Guid.NewGuid(), StartMs, 1));
-        Writer.Step(transaction, Sql(sql), _rights, Timeout.InfiniteTimeSpan).Failure.Should().BeNull();
+        Writer.Steps.Step(transaction, Sql(sql), _rights, Timeout.InfiniteTimeSpan).Failure.Should().BeNull();
         var write = _database.Command(Sql("INSERT INTO t VALUES (1, random()) RETURNING b"), "key");
         Writer.Begin(_database.NextEntry());
         var executed = (WriteOutcome.Succeeded)Writer.Execute(write, 0, _rights, Timeout.InfiniteTimeSpan);

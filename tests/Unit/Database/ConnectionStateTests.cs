@@ -123,7 +123,12 @@ public sealed class ConnectionStateTests : IDisposable
 
         Transaction($"PRAGMA result_info('{Query}')").Results[0].Rows!.Rows[^1][0].Text.Should().Be("id:6");
         Step($"PRAGMA result_info('{Query}')").Result!.Rows!.Rows[^1][0].Text.Should().Be("id:6");
-        var step = _database.Writer.Describe(_transaction, TestDatabase.Sql(Query), new(MayChangeSchema: false), Timeout.InfiniteTimeSpan);
+        var step = _database.Writer.Steps.Describe(
+            _transaction,
+            TestDatabase.Sql(Query),
+            new(MayChangeSchema: false),
+            Timeout.InfiniteTimeSpan
+        );
         StatementDescription.From(step.Result!).Columns[^1].Name.Should().Be("id:6");
     }
 
@@ -204,7 +209,7 @@ public sealed class ConnectionStateTests : IDisposable
         _database.Do("CREATE TABLE t(a)", "CREATE VIRTUAL TABLE r USING rtree(id, low, high)", "INSERT INTO r VALUES (1, 2, 3), (2, 3, 4)");
         var transaction = new TransactionJournal(new(Guid.NewGuid()), new() { HidesRowids = true });
         var delete = TestDatabase.Sql("DELETE FROM r WHERE id = 1") with { Counters = new(0, 0) };
-        _database.Writer.Step(transaction, delete, new(MayChangeSchema: false), Timeout.InfiniteTimeSpan).Failure.Should().BeNull();
+        _database.Writer.Steps.Step(transaction, delete, new(MayChangeSchema: false), Timeout.InfiniteTimeSpan).Failure.Should().BeNull();
 
         _database.Do("INSERT INTO t VALUES (1)");
 
@@ -301,7 +306,7 @@ public sealed class ConnectionStateTests : IDisposable
             .Subject;
 
     private StepOutcome Step(string sql) =>
-        _database.Writer.Step(_transaction, TestDatabase.Sql(sql), new(MayChangeSchema: false), Timeout.InfiniteTimeSpan);
+        _database.Writer.Steps.Step(_transaction, TestDatabase.Sql(sql), new(MayChangeSchema: false), Timeout.InfiniteTimeSpan);
 
     private void CreateStatistics() =>
         _database.Do(

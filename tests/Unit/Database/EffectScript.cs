@@ -178,8 +178,8 @@ internal sealed class EffectScript : IDisposable
     private string Step(bool isDescribed, WriteRights rights, Statement statement)
     {
         var (result, failure, isOver) = isDescribed
-            ? _leader.Writer.Describe(_transaction!, statement, rights, Timeout.InfiniteTimeSpan)
-            : _leader.Writer.Step(_transaction!, statement, rights, Timeout.InfiniteTimeSpan);
+            ? _leader.Writer.Steps.Describe(_transaction!, statement, rights, Timeout.InfiniteTimeSpan)
+            : _leader.Writer.Steps.Step(_transaction!, statement, rights, Timeout.InfiniteTimeSpan);
         _counters = result?.Counters ?? failure?.Counters ?? _counters;
         _transaction = isOver ? null : _transaction;
         return failure is null

@@ -130,7 +130,8 @@ public sealed class InnerQueryTests : IDisposable
     {
         _database.Do(view, "CREATE VIRTUAL TABLE h USING fts5(name, content=v)");
         TransactionJournal transaction = new(new(Guid.Empty));
-        StepOutcome Step(string sql) => _database.Writer.Step(transaction, Sql(sql), new(MayChangeSchema: false), Timeout.InfiniteTimeSpan);
+        StepOutcome Step(string sql) =>
+            _database.Writer.Steps.Step(transaction, Sql(sql), new(MayChangeSchema: false), Timeout.InfiniteTimeSpan);
 
         Step("SELECT name FROM h").Result!.Rows!.Rows.Should().NotBeEmpty();
         AssertRefused(Step(Copy).Failure, reason);

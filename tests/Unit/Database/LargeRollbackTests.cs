@@ -46,7 +46,7 @@ public sealed class LargeRollbackTests : IDisposable
     public void A_large_statement_that_fails_ends_its_interactive_transaction()
     {
         var transaction = new TransactionJournal(new(Guid.NewGuid(), StartMs, 1));
-        var outcome = _database.Writer.Step(transaction, Sql(Large), new(MayChangeSchema: true), Timeout.InfiniteTimeSpan);
+        var outcome = _database.Writer.Steps.Step(transaction, Sql(Large), new(MayChangeSchema: true), Timeout.InfiniteTimeSpan);
         (outcome.Failure!.Code, outcome.IsOver)
             .Should()
             .Be((FailureCode.SqlError, true), "only ON CONFLICT ROLLBACK returns to autocommit");

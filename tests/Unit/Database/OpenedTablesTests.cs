@@ -79,7 +79,7 @@ public sealed class OpenedTablesTests : IDisposable
 
         _database.Value(sql).Text.Should().Be("t");
         _database.Do($"CREATE TABLE copy AS {sql}", $"INSERT INTO copy {sql}");
-        _database.Writer.Step(transaction, Sql(sql), new(MayChangeSchema: false), Timeout.InfiniteTimeSpan).Failure.Should().BeNull();
+        _database.Writer.Steps.Step(transaction, Sql(sql), new(MayChangeSchema: false), Timeout.InfiniteTimeSpan).Failure.Should().BeNull();
     }
 
     [Fact]

@@ -67,7 +67,7 @@ public sealed class TransactionRowidTests : IDisposable
     private StepOutcome Step(string sql, long? sentRowid)
     {
         var statement = TestDatabase.Sql(sql) with { Counters = sentRowid is null ? null : new(sentRowid, 0) };
-        return _database.Writer.Step(_transaction, statement, _rights, Timeout.InfiniteTimeSpan);
+        return _database.Writer.Steps.Step(_transaction, statement, _rights, Timeout.InfiniteTimeSpan);
     }
 
     private void CommitAfter(string otherWrite)

@@ -51,7 +51,7 @@ public sealed class VirtualTableStateTests : IDisposable
         );
         var read = TestDatabase.Sql("SELECT f.name FROM f, pragma_table_info('t') WHERE f.rowid = 1");
         var transaction = new TransactionJournal(new(Guid.NewGuid()));
-        database.Writer.Step(transaction, read, new(MayChangeSchema: false), Timeout.InfiniteTimeSpan).Failure.Should().BeNull();
+        database.Writer.Steps.Step(transaction, read, new(MayChangeSchema: false), Timeout.InfiniteTimeSpan).Failure.Should().BeNull();
 
         database.Fail("INSERT INTO t SELECT name FROM f WHERE rowid = 1");
     }
@@ -281,7 +281,7 @@ public sealed class VirtualTableStateTests : IDisposable
     private Func<string, StepOutcome> Begin()
     {
         TransactionJournal transaction = new(new(Guid.Empty));
-        return sql => _leader.Writer.Step(transaction, TestDatabase.Sql(sql), new(MayChangeSchema: true), Timeout.InfiniteTimeSpan);
+        return sql => _leader.Writer.Steps.Step(transaction, TestDatabase.Sql(sql), new(MayChangeSchema: true), Timeout.InfiniteTimeSpan);
     }
 
     /// <summary>Executes writes as one entry on the leader, and those that succeed on the replicas.</summary>

@@ -76,5 +76,5 @@ public sealed class WriterStageTests : IDisposable
 
     private void Execute(string sql) => Writer.Execute(_database.Command(Sql(sql)), 0, _rights, Timeout.InfiniteTimeSpan);
 
-    private void Step(string sql) => Writer.Step(_transaction, Sql(sql), _rights, TimeSpan.FromMinutes(1));
+    private void Step(string sql) => Writer.Steps.Step(_transaction, Sql(sql), _rights, TimeSpan.FromMinutes(1));
 }

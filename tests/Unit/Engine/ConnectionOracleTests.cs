@@ -137,8 +137,8 @@ public sealed class ConnectionOracleTests : IDisposable
         {
             var (statement, isDescribed) = (TestDatabase.Sql(_sql.Next()) with { Counters = new(0, 0) }, _random.Next(8) == 0);
             var outcome = isDescribed
-                ? _leader.Writer.Describe(transaction, statement, _master, _limit)
-                : _leader.Writer.Step(transaction, statement, new(MayChangeSchema: _random.Next(3) > 0), _limit);
+                ? _leader.Writer.Steps.Describe(transaction, statement, _master, _limit)
+                : _leader.Writer.Steps.Step(transaction, statement, new(MayChangeSchema: _random.Next(3) > 0), _limit);
             _history.Add($"  {statement.Sql} -- {(isDescribed ? "described " : "")}{outcome.Failure?.Detail}");
             if (outcome.IsOver)
             {

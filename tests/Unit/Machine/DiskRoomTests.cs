@@ -119,7 +119,7 @@ public sealed class DiskRoomTests : IDisposable
         _otherBytes = 27 * MiB;
 
         var insert = Sql("INSERT INTO t VALUES (zeroblob(20000000))");
-        var outcome = _database.Writer.Step(transaction, insert, new(true), Timeout.InfiniteTimeSpan);
+        var outcome = _database.Writer.Steps.Step(transaction, insert, new(true), Timeout.InfiniteTimeSpan);
 
         (outcome.Failure?.Code, outcome.IsOver).Should().Be((FailureCode.DiskFull, true));
         _database.Value("SELECT sum(b) FROM t").Integer.Should().Be(1);
@@ -351,7 +351,9 @@ public sealed class DiskRoomTests : IDisposable
     private void BeginLargeTransaction()
     {
         var transaction = new TransactionJournal(new(Guid.NewGuid(), StartMs, 5));
-        OnLane(() => _database.Writer.Step(transaction, Sql(Insert(7)), new(true), Timeout.InfiniteTimeSpan).Failure.Should().BeNull());
+        OnLane(() =>
+            _database.Writer.Steps.Step(transaction, Sql(Insert(7)), new(true), Timeout.InfiniteTimeSpan).Failure.Should().BeNull()
+        );
 
         // All tests share SQLite's memory limit, so the number of pages that stay in the cache varies. This writes all of them.
         using (new DiskScope(DiskUse.Write))

@@ -388,7 +388,7 @@ public sealed class DatabaseWriterTests : IDisposable
         (outcome.Failure?.Code, outcome.IsOver, fault.Count).Should().Be((FailureCode.DiskFull, true, 1));
         _database.Do("INSERT INTO t VALUES (2)");
 
-        StepOutcome Step(string sql) => writer.Step(transaction, Sql(sql), _all, Timeout.InfiniteTimeSpan);
+        StepOutcome Step(string sql) => writer.Steps.Step(transaction, Sql(sql), _all, Timeout.InfiniteTimeSpan);
     }
 
     [Theory]

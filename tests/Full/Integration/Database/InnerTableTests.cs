@@ -47,7 +47,7 @@ public sealed class InnerTableTests : IDisposable
         database.Do("INSERT INTO v VALUES (1)");
         TransactionJournal transaction = new(new(Guid.Empty));
         database
-            .Writer.Step(transaction, TestDatabase.Sql("INSERT INTO v VALUES (-2)"), new(true), Timeout.InfiniteTimeSpan)
+            .Writer.Steps.Step(transaction, TestDatabase.Sql("INSERT INTO v VALUES (-2)"), new(true), Timeout.InfiniteTimeSpan)
             .IsOver.Should()
             .BeTrue();
         database.Do("INSERT INTO v VALUES (2)");
