@@ -46,6 +46,7 @@ internal sealed class DatabaseSet : IDisposable
         _sqlite = new(_databases, _list);
         ChangeNotifier = new(DiskAccount.RuntimeOf(folder));
         Missing = new(_databases, _list, _snapshots, _drafts, Time);
+        History = new(_databases, _list, _snapshots, Missing);
         Missing.Lost += (name, _) => ChangeNotifier.Notify(name);
     }
 
@@ -89,6 +90,9 @@ internal sealed class DatabaseSet : IDisposable
 
     /// <inheritdoc cref="MissingDatabases"/>
     public MissingDatabases Missing { get; }
+
+    /// <inheritdoc cref="HistoryRecorder"/>
+    public HistoryRecorder History { get; }
 
     /// <inheritdoc cref="MarkedFiles"/>
     public MarkedFiles Marks => _databases.Marks;
@@ -301,7 +305,7 @@ internal sealed class DatabaseSet : IDisposable
 
         if (Missing.Skips(name))
         {
-            Skip(name, entry);
+            Missing.Skip(name, entry);
             return null;
         }
 
@@ -334,7 +338,7 @@ internal sealed class DatabaseSet : IDisposable
         var changed = operation is UseSqliteOperation ? Missing.All.Keys.Where(name => name != _historyName) : scope.Others;
         foreach (var name in changed.Where(Missing.Contains))
         {
-            Skip(name, entry);
+            Missing.Skip(name, entry);
             _list.SetSynced(name, PositionOf(name));
         }
     }
@@ -495,54 +499,13 @@ internal sealed class DatabaseSet : IDisposable
             ChangeNotifier.Notify(name);
         }
 
-        LimitWal(name, entry.Writer);
+        _snapshots.LimitWal(name, entry.Writer);
         _ = _drafts.Advance(name, entry.Writer);
         entry.End();
         if (name == DatabaseName.Cluster && _sqlite.NeedsOtherLibrary)
         {
             // The entry recorded the library that executes the next ones.
             RunWhileClosed(() => OpenFiles());
-        }
-    }
-
-    /// <summary>Adds the writes of committed entries to the query history, skipping duplicates. Needs the history's lane.</summary>
-    /// <param name="entries">Entries in the order of the log, without a gap since the last call.</param>
-    /// <inheritdoc cref="DatabaseWriter.Commit" path="/exception"/>
-    public void Record(IEnumerable<(long Index, WriteBatch Batch)> entries)
-    {
-        Queue<(long Index, WriteBatch Batch)> waiting = new(entries.Where(e => QueryHistory.Concerns(e.Batch)));
-        if (waiting.Count == 0)
-        {
-            return;
-        }
-
-        if (Missing.Skips(_historyName))
-        {
-            waiting.ToList().ForEach(skipped => Skip(_historyName, new(skipped.Index, skipped.Batch.TimeMs, 0)));
-            return;
-        }
-
-        using var lease = _databases.LeaseForWriting(_historyName);
-        while (waiting.TryDequeue(out var first))
-        {
-            if (first.Index <= lease.AppliedIndex)
-            {
-                continue;
-            }
-
-            List<(long Index, WriteBatch Batch)> group = [first];
-            while (waiting.TryPeek(out var next) && !_snapshots.Separates(first.Index, next.Index))
-            {
-                group.Add(waiting.Dequeue());
-            }
-
-            var context = new EntryContext(group[^1].Index, group[^1].Batch.TimeMs, 0);
-            _snapshots.Preserve(_historyName, context.Index, context.TimeMs);
-            lease.Writer.Begin(context);
-            lease.Writer.History!.Add(group);
-            lease.Writer.Commit();
-            _list.Advance(_historyName, context.Index);
-            LimitWal(_historyName, lease.Writer);
         }
     }
 
@@ -736,40 +699,6 @@ internal sealed class DatabaseSet : IDisposable
         {
             Close();
             throw;
-        }
-    }
-
-    private void Skip(string name, EntryContext entry)
-    {
-        Time.Note(entry.Index, entry.TimeMs);
-        _snapshots.Preserve(name, entry.Index, entry.TimeMs);
-        _list.Advance(name, entry.Index);
-    }
-
-    /// <summary>
-    /// Empties a write-ahead log that has grown because of long reads. The larger the log is, the more of those reads are aborted to empty
-    /// it.
-    /// </summary>
-    private void LimitWal(string name, DatabaseWriter writer)
-    {
-        if (!writer.Wal.IsHeldUp)
-        {
-            return;
-        }
-
-        if (writer.Wal.ThreatensDisk)
-        {
-            _snapshots.Lose(name);
-        }
-        else if (writer.Wal.IsTooLarge)
-        {
-            _snapshots.LoseIdle(name);
-        }
-
-        // Backups are not aborted, or a large one might never complete. While one runs, aborting clients' reads would gain nothing.
-        if (!_snapshots.HasOpened(name))
-        {
-            writer.RestartWal(writer.Wal.IsTooLarge && _databases.Find(name) is { } database ? database.Readers.MarkReads : null);
         }
     }
 

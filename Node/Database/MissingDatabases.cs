@@ -43,6 +43,14 @@ internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList lis
     /// <summary>Whether the entries of a database are skipped.</summary>
     public bool Skips(string name) => Contains(name) && name != _installing;
 
+    /// <summary>Advances a missing database to an entry, without executing the entry.</summary>
+    public void Skip(string name, EntryContext entry)
+    {
+        time.Note(entry.Index, entry.TimeMs);
+        snapshots.Preserve(name, entry.Index, entry.TimeMs);
+        list.Advance(name, entry.Index);
+    }
+
     /// <summary>
     /// Closes a database, which rolls back its open entry and ends its readers, and moves its file to quarantine. That is on disk when this
     /// returns. Does nothing if it is missing.

@@ -223,7 +223,7 @@ internal sealed partial class EntryApplier(
     public Entry Read(LogIndex index) => log.Read(index, index, bytesMax: 0)[0];
 
     private void Record(IEnumerable<Entry> entries) =>
-        databases.Record(
+        databases.History.Record(
             from entry in entries
             let batch = entry.ReadForHistory()
             where batch is not null && !DatabaseName.IsStaging(batch.Scope.Lane)

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Engine;
 using DistDb.Node.Machine.Platform;
 
@@ -55,7 +56,7 @@ internal sealed class OpenPins(DatabaseCache databases, DatabaseList list)
     }
 
     /// <summary>Whether a snapshot has a read transaction on a file.</summary>
-    public bool HasOpened(string name) => _open.Any(snapshot => snapshot.HasOpened(name));
+    private bool HasOpened(string name) => _open.Any(snapshot => snapshot.HasOpened(name));
 
     /// <summary>Ends the snapshots' read transactions on a file. Their readers get an error.</summary>
     public void Lose(string name)
@@ -67,11 +68,38 @@ internal sealed class OpenPins(DatabaseCache databases, DatabaseList list)
     }
 
     /// <summary>Like <see cref="Lose"/>, but only for snapshots that are <see cref="PinnedDatabases.IsIdle"/>.</summary>
-    public void LoseIdle(string name)
+    private void LoseIdle(string name)
     {
         foreach (var snapshot in _open.Where(snapshot => snapshot.IsIdle))
         {
             snapshot.Lose(name);
+        }
+    }
+
+    /// <summary>
+    /// Empties a write-ahead log that has grown because of long reads. The larger the log is, the more of those reads are aborted to empty
+    /// it.
+    /// </summary>
+    public void LimitWal(string name, DatabaseWriter writer)
+    {
+        if (!writer.Wal.IsHeldUp)
+        {
+            return;
+        }
+
+        if (writer.Wal.ThreatensDisk)
+        {
+            Lose(name);
+        }
+        else if (writer.Wal.IsTooLarge)
+        {
+            LoseIdle(name);
+        }
+
+        // Backups are not aborted, or a large one might never complete. While one runs, aborting clients' reads would gain nothing.
+        if (!HasOpened(name))
+        {
+            writer.RestartWal(writer.Wal.IsTooLarge && databases.Find(name) is { } database ? database.Readers.MarkReads : null);
         }
     }
 

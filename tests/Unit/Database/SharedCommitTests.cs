@@ -63,7 +63,7 @@ public sealed class SharedCommitTests : IDisposable
             }
 
             _replica.Commit(Replay(count));
-            _replica.Record(_log.Select(e => (e.Context.Index, e.Batch)));
+            _replica.History.Record(_log.Select(e => (e.Context.Index, e.Batch)));
             _replica.Tables().Should().Equal(_leader.Tables(), $"group {group} has {count} entries");
             _names.Select(_replica.PositionOf).Should().Equal(_names.Select(_leader.PositionOf));
         }
@@ -137,7 +137,7 @@ public sealed class SharedCommitTests : IDisposable
         var context = new EntryContext(_log.Count + 1, TestDatabase.StartMs + _log.Count, (ulong)_log.Count, changesBytesMax);
         var batch = _leader.Lead(context, commands).Batch! with { History = new(50, 20, new Dictionary<int, string>()) };
         batch.Writes.Should().HaveSameCount(commands);
-        _leader.Record([(context.Index, batch)]);
+        _leader.History.Record([(context.Index, batch)]);
         _log.Add((context, batch));
     }
 

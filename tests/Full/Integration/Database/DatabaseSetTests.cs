@@ -666,7 +666,7 @@ public sealed partial class DatabaseSetTests : IDisposable
         if (batch is not null)
         {
             _log.Add((entry, batch with { History = new(100, 100_000, new Dictionary<int, string>()) }));
-            _set.Record([(entry.Index, _log[^1].Batch)]);
+            _set.History.Record([(entry.Index, _log[^1].Batch)]);
         }
 
         return outcomes[0];
@@ -703,7 +703,7 @@ public sealed partial class DatabaseSetTests : IDisposable
     {
         var entries = _log.Where(e => e.Stamp.Index > _set.OpenedIndex).ToList();
         entries.ForEach(e => _set.Replay(e.Stamp, e.Batch));
-        _set.Record(entries.Select(e => (e.Stamp.Index, e.Batch)));
+        _set.History.Record(entries.Select(e => (e.Stamp.Index, e.Batch)));
     }
 
     private Saved Save() =>

@@ -175,7 +175,7 @@ public sealed class HistoryRecordingTests : IDisposable
     private void ExpectEqualContent() => _delayed.Tables().Should().Equal(_immediate.Tables());
 
     /// <summary>Includes the entries that the history has, as after a start.</summary>
-    private void Record() => _delayed.Record(_log.Select(e => (e.Context.Index, e.Batch)));
+    private void Record() => _delayed.History.Record(_log.Select(e => (e.Context.Index, e.Batch)));
 
     private void Insert(int count)
     {
@@ -190,7 +190,7 @@ public sealed class HistoryRecordingTests : IDisposable
         command = command with { Client = "127.0.0.1" };
         var context = new EntryContext(_log.Count + 1, TestDatabase.StartMs + _log.Count, 0);
         var batch = _immediate.Lead(context, [.. Enumerable.Repeat(command, count)]).Batch! with { History = _settings };
-        _immediate.Record([(context.Index, batch)]);
+        _immediate.History.Record([(context.Index, batch)]);
         _log.Add((context, batch));
         Replay();
     }
