@@ -28,6 +28,7 @@ internal sealed class DatabaseSet : IDisposable
     private readonly OpenPins _snapshots;
     private readonly StagedDrafts _drafts;
     private readonly StagedFileLoader _loader;
+    private readonly FileOperations _files;
     private readonly SqliteSelector _sqlite;
 
     // The cluster's last entry when the files were opened. Databases of earlier entries may have been dropped.
@@ -46,6 +47,7 @@ internal sealed class DatabaseSet : IDisposable
         _sqlite = new(_databases, _list);
         ChangeNotifier = new(DiskAccount.RuntimeOf(folder));
         Missing = new(_databases, _list, _snapshots, _drafts, Time);
+        _files = new(_databases, _list, _snapshots, Missing, _drafts, _loader);
         History = new(_databases, _list, _snapshots, Missing);
         Missing.Lost += (name, _) => ChangeNotifier.Notify(name);
     }
@@ -461,20 +463,22 @@ internal sealed class DatabaseSet : IDisposable
                 ChangeLibrary(use, context, entry.Operation);
                 return;
             case CreateDatabaseOperation create when !Names.Contains(create.Name):
-                CreateFile(create.Name, create.ForeignKeys, context);
+                _files.Create(create.Name, create.ForeignKeys, context);
                 CommitFile(entry);
                 _list.Add(create.Name);
                 break;
             case DropDatabaseOperation drop when Names.Contains(drop.Name):
                 CommitFile(entry);
-                DeleteFile(drop.Name, context);
+                _files.Delete(drop.Name, context);
+                ChangeNotifier.Notify(drop.Name);
                 break;
             case LoadDatabaseOperation load:
-                LoadFile(load, context);
+                _files.Load(load, context);
                 CommitFile(entry);
                 _list.Add(load.Name);
                 _list.SetRestored(load.Name, context.Index);
-                DeleteFile(load.Staging, context);
+                _files.Delete(load.Staging, context);
+                ChangeNotifier.Notify(load.Staging);
                 ChangeNotifier.Notify(load.Name);
                 break;
             case RepairOperation repair:
@@ -599,31 +603,6 @@ internal sealed class DatabaseSet : IDisposable
             ChangeNotifier.NotifyAll();
         });
 
-    /// <summary>Prepares <see cref="Replace"/>. The databases that are current here are synced, and the others become missing.</summary>
-    /// <param name="positions">The files of the snapshot, with their last entries.</param>
-    public void KeepCurrent(IReadOnlyDictionary<string, long> positions)
-    {
-        Missing.Expect();
-        foreach (
-            var (name, position) in positions.Where(file => IsOpen && file.Key != DatabaseName.Cluster && File.Exists(PathOf(file.Key)))
-        )
-        {
-            if (!Names.Contains(name))
-            {
-                // A crash may have left the file of a new database whose creation the cluster's file does not record.
-                DatabaseFile.Delete(PathOf(name));
-            }
-            else if (PositionOf(name) == position)
-            {
-                DatabaseFile.FlushLog(PathOf(name));
-            }
-            else
-            {
-                Missing.SetOutdated(name);
-            }
-        }
-    }
-
     /// <summary>
     /// Closes all files, and moves them to a directory. There is no content until <see cref="Replace"/>. Waits for queries.
     /// </summary>
@@ -728,64 +707,6 @@ internal sealed class DatabaseSet : IDisposable
             verdict is RepairOperation { Keeper: null }
             && Cluster.Alarms.Committed.GetValueOrDefault(verdict.Name)?.Index > verdict.ComparedAt
         );
-
-    /// <summary>
-    /// Creates a database's file before the cluster's commit. If a crash loses that commit, the database's later entries are replayed too.
-    /// </summary>
-    private void CreateFile(string name, bool foreignKeys, EntryContext entry)
-    {
-        _snapshots.Preserve(name, entry.Index, entry.TimeMs);
-        _list.Prepare(name, foreignKeys, entry.Index);
-        _databases.Create(name, entry);
-        _list.SetPosition(name, entry.Index);
-    }
-
-    /// <summary>
-    /// Loads a staged file. The database becomes missing if the staged file, or the old file with the internal tables, is missing.
-    /// </summary>
-    private void LoadFile(LoadDatabaseOperation load, EntryContext entry)
-    {
-        var (name, isNew) = (load.Name, !Names.Contains(load.Name));
-        if (isNew)
-        {
-            CreateFile(name, load.ForeignKeys, entry);
-        }
-
-        _snapshots.PreserveRemoved(name, entry.Index, entry.TimeMs);
-        using var target = Missing.Contains(name) ? null : _databases.LeaseForWriting(name);
-        if (!isNew && target?.AppliedIndex >= entry.Index)
-        {
-            return;
-        }
-
-        if (Missing.Contains(load.Staging) || Marks.Of(load.Staging) is not null || (target is null && !load.IsOfLost))
-        {
-            Missing.SetAside(
-                name,
-                $"The database {PathOf(name)} was restored while this node did not have the file that the restore required.",
-                hasMissedRestore: true
-            );
-        }
-        else
-        {
-            _loader.Load(load, entry);
-            Missing.Found(name);
-        }
-
-        _list.Advance(name, entry.Index);
-    }
-
-    private void DeleteFile(string name, EntryContext entry)
-    {
-        _snapshots.PreserveRemoved(name, entry.Index, entry.TimeMs);
-        _list.Remove(name);
-        // If a power failure lost the drop but not the deletion of the files, earlier entries would be applied to missing files.
-        DatabaseFile.FlushLog(ClusterPath);
-        _databases.Delete(name);
-        _drafts.Delete(name);
-        Missing.Found(name);
-        ChangeNotifier.Notify(name);
-    }
 
     /// <summary>Changes the library as part of an entry: closes all files, and reopens them with the new library.</summary>
     private void ChangeLibrary(UseSqliteOperation operation, EntryContext entry, WriteCommand command)

@@ -82,6 +82,33 @@ internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList lis
         }
     }
 
+    /// <summary>Prepares <see cref="DatabaseSet.Replace"/>: syncs the current databases, and makes the others missing.</summary>
+    /// <param name="positions">The files of the snapshot, with their last entries.</param>
+    public void KeepCurrent(IReadOnlyDictionary<string, long> positions)
+    {
+        Expect();
+        foreach (
+            var (name, position) in positions.Where(file =>
+                databases.IsOpen && file.Key != DatabaseName.Cluster && File.Exists(databases.PathOf(file.Key))
+            )
+        )
+        {
+            if (!list.Names.Contains(name))
+            {
+                // A crash may have left the file of a new database whose creation the cluster's file does not record.
+                DatabaseFile.Delete(databases.PathOf(name));
+            }
+            else if (list.PositionOf(name) == position)
+            {
+                DatabaseFile.FlushLog(databases.PathOf(name));
+            }
+            else
+            {
+                SetOutdated(name);
+            }
+        }
+    }
+
     /// <summary>Records on disk that databases without a file are outdated, not damaged, until all copies have arrived.</summary>
     /// <exception cref="IOException">It failed.</exception>
     public void Expect()

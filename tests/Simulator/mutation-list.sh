@@ -5,7 +5,7 @@
 # Broken rules of repair.
 mutate waits-for-dead-sender 66 Repair/Snapshots/SnapshotReceiver.cs '|| isArriving ||' \
   '|| (BUG ? now - _transfer?.ReceivedAtMs < 10_000 : isArriving) ||'
-mutate outdated-file-kept 2 Database/DatabaseSet.cs 'else if (PositionOf(name) == position' '@ || BUG'
+mutate outdated-file-kept 2 Database/MissingDatabases.cs 'else if (list.PositionOf(name) == position' '@ || BUG'
 mutate log-not-kept 2 Repair/MemberHoldings.cs 'isReadReplica ? null : FindDispensableByVoters' 'BUG || @'
 mutate skipped-entries-forgotten 8 Host/WriteSteps.cs 'entries.TryCatchUp(worker, snapshot.Index)' 'BUG || @'
 mutate snapshot-skips-needed-entries 8 Repair/MemberHoldings.cs 'LogIndex.Max(dispensable, deleted)' 'BUG ? index : @'

@@ -52,7 +52,7 @@ internal sealed class SnapshotInstaller(
 
         if (isNeeded)
         {
-            databases.KeepCurrent(snapshot.Positions);
+            databases.Missing.KeepCurrent(snapshot.Positions);
             copies.Add(snapshot.Database, snapshot.Index, isComplete: true);
             SnapshotInstallation.Begin(folder, snapshot);
             if (!hasFiles)
