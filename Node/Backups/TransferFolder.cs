@@ -1,5 +1,4 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Writes;
 using DistDb.Node.Engine;
 using DistDb.Node.Engine.Statements;
 using DistDb.Node.Machine.Disk;
@@ -22,7 +21,7 @@ internal sealed partial class TransferFolder(NodeFolder folder, ILogger logger)
         LogCopyFailed(exception.Message);
         if (exception is StorageFailedException { IsOfChecksum: true } damage)
         {
-            return DatabaseWriter.Damaged(damage) with { Code = FailureCode.Repairing };
+            return damage.ToDamageFailure() with { Code = FailureCode.Repairing };
         }
 
         return DiskFullException.Find(exception) is { } full

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Runtime.ExceptionServices;
 using System.Runtime.InteropServices;
 using System.Text;
 using DistDb.Node.Commands;
@@ -30,25 +29,17 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>A writer opens the file, its write-ahead log, and that log's index, which all connections to the file share.</summary>
     internal const int WriterHandleCount = 3;
 
-    /// <summary>The operating system's EMFILE.</summary>
-    private const int TooManyFiles = 24;
-
     /// <summary>How long to wait for another process (a shell, a backup tool) to release the file's lock.</summary>
     private const int BusyTimeoutMs = 5000;
 
     /// <summary>32 MiB.</summary>
     private const int RestoredPagesMax = 8192;
 
-    /// <summary>Error messages are truncated to this size, because they can quote a value of any size.</summary>
-    private const int ErrorBytesMax = 64 * 1024;
-
     private GCHandle _self;
     private readonly EntryRandom? _random;
     private readonly bool _isWriter;
     private readonly nint _file;
     private nint _handle;
-    private bool _isInspecting;
-    private bool _hadLongError;
 
     private Connection(string path, SqliteLibrary library, SqliteExtensions extensions, bool forWrites, bool foreignKeys)
     {
@@ -56,6 +47,7 @@ internal sealed unsafe class Connection : IDisposable
         Path = System.IO.Path.GetFullPath(path);
         Disk = DiskAccount.Of(Path);
         Authorizer = new(forWrites, extensions) { Bypass = true };
+        Errors = new(Sqlite, Path);
         Counters = new(this);
         Limit = new(share: forWrites ? null : Path, Runtime.Time);
         _self = GCHandle.Alloc(this);
@@ -66,9 +58,10 @@ internal sealed unsafe class Connection : IDisposable
             // SQLite 3.55 loads no triggers from a file that it knows to be read-only, and a reader needs them to classify writes.
             var flags = Sqlite3.OpenNoMutex | Sqlite3.OpenReadWrite | (forWrites ? Sqlite3.OpenCreate : 0);
             var code = Sqlite.Open(Path, out _handle, flags, CountedVfs.NameOf(Sqlite, Disk, forWrites, isReadOnly: !forWrites));
+            Errors.Attach(_handle);
             if (code != Sqlite3.Ok)
             {
-                throw StorageFailed(code);
+                throw Errors.StorageFailed(code);
             }
 
             Configure(SqliteConfig.NoCheckpointOnClose, forWrites ? 0 : 1);
@@ -78,6 +71,7 @@ internal sealed unsafe class Connection : IDisposable
             _ = forWrites ? Sqlite.SetLookaside(_handle, WriterLookasideSlots) : Sqlite3.Ok;
             _file = CountedVfs.FileOf(Sqlite, _handle);
             Meter = CountedVfs.MeterOf(_file);
+            Errors.Attach(_handle, _file, Meter);
             _ = Sqlite.sqlite3_extended_result_codes(_handle, 1);
             _ = Sqlite.sqlite3_busy_timeout(_handle, BusyTimeoutMs);
             _ = Sqlite.sqlite3_limit(_handle, LimitLength, DatabaseOptions.ValueBytesMax);
@@ -194,14 +188,10 @@ internal sealed unsafe class Connection : IDisposable
 
     public StatementLimits Limit { get; }
 
+    public ConnectionErrors Errors { get; }
+
     /// <summary>Null if the library lacks FTS5.</summary>
     public Fts5? Fts5 { get; }
-
-    /// <summary>
-    /// An exception from one of the <see cref="ConnectionCallbacks"/>, kept until <see cref="ThrowIfCallbackFailed"/>. The exception would
-    /// terminate the process if it reached SQLite's code.
-    /// </summary>
-    public ExceptionDispatchInfo? CallbackError { get; set; }
 
     /// <summary>The results of <c>last_insert_rowid()</c> and <c>changes()</c> in clients' statements.</summary>
     public CounterFunctions Counters { get; }
@@ -220,12 +210,6 @@ internal sealed unsafe class Connection : IDisposable
 
     /// <summary>Set when a client creates a temporary table, until <see cref="DeleteTemporaryFile"/>.</summary>
     public bool HasUsedTemporaryTables { get; set; }
-
-    /// <summary>
-    /// Set when a damaged page is found, and cleared by <see cref="ForgetSchema"/>, because SQLite may then keep a schema without its
-    /// statistics.
-    /// </summary>
-    public bool MayLackStatistics { get; private set; }
 
     /// <summary>On a writer: the pages in the write-ahead log after the last commit. SQLite does no checkpoints by itself.</summary>
     public int WalPageCount { get; set; }
@@ -331,17 +315,6 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>Whether the pages of the file have checksums.</summary>
     public bool HasChecksums => CountedVfs.HasChecksums(_file);
 
-    /// <summary>SQLite's message for the last error.</summary>
-    public string ErrorMessage
-    {
-        get
-        {
-            var message = MemoryMarshal.CreateReadOnlySpanFromNullTerminated(Sqlite.sqlite3_errmsg(_handle));
-            _hadLongError |= message.Length > ErrorBytesMax;
-            return Encoding.UTF8.GetString(message[..Math.Min(message.Length, ErrorBytesMax)]);
-        }
-    }
-
     /// <summary>
     /// Opens a file for writing, and creates it if necessary. Time and random numbers are set by <see cref="SetTimeAndSeed"/>.
     /// </summary>
@@ -386,43 +359,8 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>Removes the limits of a client's statements, which must have been reset, and frees the memory left behind.</summary>
     public void EndStatements()
     {
-        if (_hadLongError)
-        {
-            // SQLite keeps the buffer of its longest message, until the message of a syntax error replaces it.
-            _hadLongError = false;
-            var invalid = "!"u8;
-            fixed (byte* text = invalid)
-            {
-                _ = Sqlite.Prepare(_handle, text, invalid.Length, 0, out _, out _);
-            }
-        }
-
+        Errors.FreeLongMessage();
         Limit.Clear();
-    }
-
-    /// <summary>Throws the <see cref="CallbackError"/>, if there is one.</summary>
-    public void ThrowIfCallbackFailed()
-    {
-        (var error, CallbackError) = (CallbackError, null);
-        error?.Throw();
-    }
-
-    /// <summary>Throws if the last statement has read a damaged page, regardless of the result that SQLite reported.</summary>
-    /// <exception cref="StorageFailedException">The statement has read a damaged page.</exception>
-    public void ThrowIfChecksumWasWrong()
-    {
-        if (TakeWrongChecksum())
-        {
-            throw StorageFailed(CountedVfs.WrongChecksum);
-        }
-    }
-
-    /// <summary>Whether a statement has read a damaged page since the last call.</summary>
-    public bool TakeWrongChecksum()
-    {
-        var wasWrong = _file != 0 && CountedVfs.TakeWrongChecksum(_file);
-        MayLackStatistics |= wasWrong;
-        return wasWrong;
     }
 
     /// <summary>Interrupts running statements. Thread safe.</summary>
@@ -459,11 +397,11 @@ internal sealed unsafe class Connection : IDisposable
         Limit.Arm();
         var code = Sqlite.Step(handle);
         Limit.Disarm();
-        ThrowIfChecksumWasWrong();
+        Errors.ThrowIfChecksumWasWrong();
         var failure = code switch
         {
             Sqlite3.Done => Limit.Exceeded,
-            SqliteErrors.CorruptVirtualTable => SqliteErrors.DamagedFullText(ErrorMessage),
+            SqliteErrors.CorruptVirtualTable => SqliteErrors.DamagedFullText(Errors.Message),
             _ => SqliteErrors.ToFailure(this, code),
         };
         LastInsertId = lastInsertId;
@@ -531,7 +469,7 @@ internal sealed unsafe class Connection : IDisposable
             Sqlite3.Ok => frames == checkpointed,
             _ when (code & 0xff) == SqliteErrors.Busy => frames >= 0 && frames == checkpointed,
             SqliteErrors.Full => false,
-            _ => throw StorageFailed(code),
+            _ => throw Errors.StorageFailed(code),
         };
     }
 
@@ -541,7 +479,7 @@ internal sealed unsafe class Connection : IDisposable
     {
         if (Sqlite.sqlite3_db_cacheflush(_handle) is var code and not Sqlite3.Ok)
         {
-            throw StorageFailed(code, "the changed pages could not be written");
+            throw Errors.StorageFailed(code, "the changed pages could not be written");
         }
     }
 
@@ -551,7 +489,7 @@ internal sealed unsafe class Connection : IDisposable
     {
         if (Meter.WalBytesBeforeRollback is { } bytes && CountedVfs.TruncateWal(Sqlite, _handle, bytes) is var code and not Sqlite3.Ok)
         {
-            throw StorageFailed(code, "the write-ahead log could not be truncated");
+            throw Errors.StorageFailed(code, "the write-ahead log could not be truncated");
         }
 
         // Only now is the room free. Otherwise a waiting restore could find neither the room nor its holder.
@@ -568,7 +506,7 @@ internal sealed unsafe class Connection : IDisposable
     public void ForgetSchema()
     {
         RunInternal("PRAGMA writable_schema = RESET");
-        Authorizer.HasSeenSchemaStatement = MayLackStatistics = false;
+        Authorizer.HasSeenSchemaStatement = Errors.MayLackStatistics = false;
     }
 
     /// <summary>Ends all running statements, including those of virtual tables, which must be closed.</summary>
@@ -580,90 +518,8 @@ internal sealed unsafe class Connection : IDisposable
         }
     }
 
-    /// <summary>Creates the exception for a storage error. The file is no longer changed, not even when it is closed.</summary>
-    public StorageFailedException StorageFailed(int code) => StorageFailed(code, _handle == 0 ? "out of memory" : ErrorMessage);
-
-    /// <summary>
-    /// Creates the exception for a failed internal statement. SQLite may report an error of the statement, not of the disk. Then either the
-    /// internal tables were changed, which is damage that another node's copy repairs, or the statement does not work with the user's
-    /// schema or data. The latter is a bug that all replicas have, so the write that caused it is rejected
-    /// (<see cref="StorageFailedException.IsInternalError"/>).
-    /// </summary>
-    public StorageFailedException InternalFailed(int code)
-    {
-        SqlFunction.ThrowIfBug(code);
-        code = TakeWrongChecksum() ? CountedVfs.WrongChecksum : code;
-        var said = ErrorMessage;
-        var hasLeakedStatement = code == SqliteErrors.Busy && said.EndsWith("SQL statements in progress", StringComparison.Ordinal);
-        if (!(SqliteErrors.BlamesStatement(code) || hasLeakedStatement) || _isInspecting)
-        {
-            return StorageFailed(code, said);
-        }
-
-        _isInspecting = true;
-        try
-        {
-            return InternalSchema.FindFault(this) is { } fault
-                ? new(StorageFailed(code, said).Message, code, $"an internal statement failed ({said}), because {fault}", isDamage: true)
-                {
-                    Path = Path,
-                }
-                : new(
-                    $"An internal statement failed in the database file {Path}, although the internal tables are "
-                        + $"intact: {said} (code {code}). "
-                        + "This is a bug in DistDb; please report it. Committed data is kept. If the node stops "
-                        + "again after a restart, start it once with "
-                        + "--rebuild: this moves its files aside and copies all data from the other nodes.",
-                    code,
-                    said
-                )
-                {
-                    IsInternalError = true,
-                };
-        }
-        finally
-        {
-            _isInspecting = false;
-        }
-    }
-
-    private StorageFailedException StorageFailed(int code, string said)
-    {
-        if (CountedVfs.TakeRefusal(code) is { } refusal)
-        {
-            return new(refusal, $"The database file {Path} cannot be used now.") { Path = Path };
-        }
-
-        if (_handle != 0 && !(code == SqliteErrors.Full && Meter.IsTooLarge))
-        {
-            // Closing would copy the write-ahead log into the file and sync both, which must not be retried after a failed sync.
-            int now;
-            _ = Sqlite.ConfigureConnection(_handle, SqliteConfig.NoCheckpointOnClose, 1, &now);
-            if ((code & 0xff) == SqliteErrors.CannotOpen && Sqlite.sqlite3_system_errno(_handle) == TooManyFiles)
-            {
-                said +=
-                    ", because the process has reached its limit of open files: raise it (ulimit -n, or LimitNOFILE= in a systemd unit)";
-            }
-        }
-
-        if (TakeWrongChecksum() || code == CountedVfs.WrongChecksum)
-        {
-            return StorageFailedException.WrongChecksum(Path);
-        }
-
-        return new(
-            $"SQLite cannot use the database file {Path}: {said} (code {code}). Committed data is kept; the open "
-                + "transaction will be executed again from the log at the next start. Check the disk (space, permissions, "
-                + "kernel log) and the memory, then start the node again. If the file is damaged, the node then moves it aside and gets a "
-                + "copy from another node.",
-            code,
-            said
-        )
-        {
-            Path = Path,
-            IsSuspicion = SqliteErrors.CauseOf(code) == SqliteErrors.Cause.Damage,
-        };
-    }
+    /// <inheritdoc cref="ConnectionErrors.InternalFailed"/>
+    public StorageFailedException InternalFailed(int code) => Errors.InternalFailed(code, () => InternalSchema.FindFault(this));
 
     /// <summary>
     /// Corrects the text of an object in the schema. Call <see cref="ForgetSchema"/> afterwards, so that it takes effect.
@@ -725,7 +581,7 @@ internal sealed unsafe class Connection : IDisposable
         if (_handle != 0)
         {
             _ = Sqlite.sqlite3_close_v2(_handle);
-            _handle = 0;
+            Errors.Attach(_handle = 0);
         }
 
         Limit.Clear();
@@ -754,11 +610,11 @@ internal sealed unsafe class Connection : IDisposable
         {
             var code = Sqlite.Prepare(_handle, text, bytes.Length, 0, out var statement, out _);
             code = code == Sqlite3.Ok && executes ? Sqlite.Step(statement) : code;
-            var said = code is Sqlite3.Ok or Sqlite3.Row or Sqlite3.Done ? null : ErrorMessage;
+            var said = code is Sqlite3.Ok or Sqlite3.Row or Sqlite3.Done ? null : Errors.Message;
             _ = Sqlite.sqlite3_finalize(statement);
             SqlFunction.ThrowIfBug(code);
-            ThrowIfChecksumWasWrong();
-            return said is null || SqliteErrors.BlamesStatement(code) || Limit.IsReached ? said : throw StorageFailed(code, said);
+            Errors.ThrowIfChecksumWasWrong();
+            return said is null || SqliteErrors.BlamesStatement(code) || Limit.IsReached ? said : throw Errors.StorageFailed(code, said);
         }
     }
 

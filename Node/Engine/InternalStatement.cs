@@ -76,7 +76,7 @@ internal sealed unsafe class InternalStatement(Connection connection, string sql
     public bool Step()
     {
         var code = _sqlite.Step(Handle);
-        code = connection.TakeWrongChecksum() ? CountedVfs.WrongChecksum : code;
+        code = connection.Errors.TakeWrongChecksum() ? CountedVfs.WrongChecksum : code;
         if (code == Sqlite3.Row)
         {
             return true;

@@ -1,3 +1,4 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Engine.Native;
 using DistDb.Node.Engine.Statements;
 using DistDb.Node.Machine.Disk;
@@ -65,4 +66,20 @@ internal sealed class StorageFailedException(
         const string Reason = "a page has a wrong checksum, because the disk or another program has changed it";
         return new($"The database {path} is damaged: {Reason}.", CountedVfs.WrongChecksum, Reason) { Path = path };
     }
+
+    /// <summary>
+    /// The error for a statement that found damage, if this node is not going to replace its files, or has not done so yet.
+    /// </summary>
+    public Failure ToDamageFailure() =>
+        new(
+            FailureCode.SqlError,
+            IsOfChecksum
+                ? $"The database \"{System.IO.Path.GetFileNameWithoutExtension(Path)}\" is damaged: {Reason}. Nothing was changed, "
+                    + "and statements that do not need that page still work. If another node has an intact copy, start that node, and "
+                    + "try again after the repair. Otherwise restore the database from a backup; see distdb doctor."
+                : $"SQLite reports that the database is damaged ({Reason}). Nothing was changed. The nodes check their files and replace "
+                    + "bad copies: try again in a moment. If the error persists, the schema may be the cause, such as a foreign key to a "
+                    + "virtual table. Otherwise all nodes have the damage: run REINDEX, and if that does not help, restore a backup.",
+            SqliteCode
+        );
 }

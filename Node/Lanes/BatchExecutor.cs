@@ -81,7 +81,7 @@ internal sealed class BatchExecutor(
                 // An operation does not wait for a repair, because all later operations would wait behind it.
                 StorageFailedException { IsOfChecksum: true } damage
                     when damage.Path != databases.ClusterPath && (admission.KeepsDamaged(damage) || step.Operation is not null) =>
-                    DatabaseWriter.Damaged(damage),
+                    damage.ToDamageFailure(),
                 _ => null,
             };
             if (failure is null)

@@ -76,7 +76,7 @@ internal sealed unsafe class PageReader : IDisposable
 
     private void Check(int code)
     {
-        _source.ThrowIfChecksumWasWrong();
+        _source.Errors.ThrowIfChecksumWasWrong();
         if (code != Sqlite3.Ok)
         {
             throw new StorageFailedException($"The pages of {_source.Path} could not be read (SQLite's code {code}).", code)

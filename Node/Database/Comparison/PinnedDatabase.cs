@@ -130,7 +130,7 @@ internal sealed class PinnedDatabase : IDisposable
                 catch (StorageFailedException e) when (e.IsDamage)
                 {
                     // The schema or the integrity check failed.
-                    damage = e.IsOfChecksum ? e.Reason : _connection.ErrorMessage;
+                    damage = e.IsOfChecksum ? e.Reason : _connection.Errors.Message;
                 }
 
                 damage ??= tables.Exists(t => t.IsDamaged) ? "some tables cannot be read" : null;

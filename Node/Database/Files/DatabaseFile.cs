@@ -319,7 +319,7 @@ internal static class DatabaseFile
                 code = CopyPages(sqlite, source.Handle, target, cancellationToken);
             }
 
-            source.ThrowIfChecksumWasWrong();
+            source.Errors.ThrowIfChecksumWasWrong();
             if (CountedVfs.TakeRefusal(code) is { } refusal)
             {
                 throw new StorageFailedException(refusal, $"The database {source.Path} could not be copied to {copy}.");

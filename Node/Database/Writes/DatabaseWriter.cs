@@ -358,7 +358,7 @@ internal sealed class DatabaseWriter : IDisposable
 
         // An extension may have hidden the error. In that case the outcome is not the write's real outcome, and must not count as a
         // difference.
-        return _connection.WasRefused ? throw _connection.StorageFailed(SqliteErrors.Full) : outcome;
+        return _connection.WasRefused ? throw _connection.Errors.StorageFailed(SqliteErrors.Full) : outcome;
     }
 
     /// <summary>
@@ -570,22 +570,6 @@ internal sealed class DatabaseWriter : IDisposable
         _compactor.Dispose();
         _connection.Dispose();
     }
-
-    /// <summary>
-    /// The error for a statement that found damage, if this node is not going to replace its files, or has not done so yet.
-    /// </summary>
-    internal static Failure Damaged(StorageFailedException e) =>
-        new(
-            FailureCode.SqlError,
-            e.IsOfChecksum
-                ? $"The database \"{System.IO.Path.GetFileNameWithoutExtension(e.Path)}\" is damaged: {e.Reason}. Nothing was changed, "
-                    + "and statements that do not need that page still work. If another node has an intact copy, start that node, and "
-                    + "try again after the repair. Otherwise restore the database from a backup; see distdb doctor."
-                : $"SQLite reports that the database is damaged ({e.Reason}). Nothing was changed. The nodes check their files and replace "
-                    + "bad copies: try again in a moment. If the error persists, the schema may be the cause, such as a foreign key to a "
-                    + "virtual table. Otherwise all nodes have the damage: run REINDEX, and if that does not help, restore a backup.",
-            e.SqliteCode
-        );
 
     /// <summary>Creates missing internal tables, takes the file's write lock, and reads the stored state.</summary>
     private void Initialize(bool isChecked)

@@ -51,7 +51,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     /// </summary>
     public bool IsTainted
     {
-        get => field || connection.Authorizer.HasSeenSchemaStatement || connection.MayLackStatistics;
+        get => field || connection.Authorizer.HasSeenSchemaStatement || connection.Errors.MayLackStatistics;
         set;
     }
 

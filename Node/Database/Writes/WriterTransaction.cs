@@ -94,7 +94,7 @@ internal sealed class WriterTransaction(Connection connection, WriteAheadLog wal
     public Failure Reject(StorageFailedException e)
     {
         Rollback();
-        return e.IsDamage ? DatabaseWriter.Damaged(e)
+        return e.IsDamage ? e.ToDamageFailure()
             : e.SqliteCode == SqliteErrors.CorruptVirtualTable ? SqliteErrors.DamagedFullText(e.Reason)
             : new(
                 FailureCode.SqlError,

@@ -249,10 +249,10 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     /// <exception cref="StorageFailedException">SQLite ran out of memory for a value.</exception>
     public void Check()
     {
-        connection.ThrowIfCallbackFailed();
+        connection.Errors.ThrowIfCallbackFailed();
         if (_fault != 0)
         {
-            throw connection.StorageFailed(_fault);
+            throw connection.Errors.StorageFailed(_fault);
         }
     }
 

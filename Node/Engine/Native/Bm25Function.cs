@@ -26,7 +26,7 @@ internal static unsafe class Bm25Function
         {
             if (fts5.CreateFunction(name, connection.Library.Context, run) is not Sqlite3.Ok and var code)
             {
-                throw connection.StorageFailed(code);
+                throw connection.Errors.StorageFailed(code);
             }
         }
     }

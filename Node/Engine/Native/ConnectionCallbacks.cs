@@ -57,7 +57,7 @@ internal static unsafe class ConnectionCallbacks
         }
         catch (Exception e)
         {
-            connection.CallbackError ??= ExceptionDispatchInfo.Capture(e);
+            connection.Errors.CallbackError ??= ExceptionDispatchInfo.Capture(e);
         }
     }
 
@@ -78,7 +78,7 @@ internal static unsafe class ConnectionCallbacks
         }
         catch (Exception e)
         {
-            connection.CallbackError ??= ExceptionDispatchInfo.Capture(e);
+            connection.Errors.CallbackError ??= ExceptionDispatchInfo.Capture(e);
             return Sqlite3.Deny;
         }
     }

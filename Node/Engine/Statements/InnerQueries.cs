@@ -41,7 +41,7 @@ internal sealed unsafe class InnerQueries(Connection connection)
         try
         {
             var failure = run();
-            connection.ThrowIfCallbackFailed();
+            connection.Errors.ThrowIfCallbackFailed();
             return Failure ?? failure;
         }
         finally
@@ -101,7 +101,7 @@ internal sealed unsafe class InnerQueries(Connection connection)
         }
         catch (Exception e)
         {
-            connection.CallbackError ??= ExceptionDispatchInfo.Capture(e);
+            connection.Errors.CallbackError ??= ExceptionDispatchInfo.Capture(e);
         }
     }
 

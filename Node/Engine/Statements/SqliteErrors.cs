@@ -178,8 +178,8 @@ internal static class SqliteErrors
     /// <exception cref="StorageFailedException">The storage has failed, or may be damaged.</exception>
     public static Failure ToFailure(Connection connection, int code)
     {
-        connection.ThrowIfChecksumWasWrong();
-        connection.ThrowIfCallbackFailed();
+        connection.Errors.ThrowIfChecksumWasWrong();
+        connection.Errors.ThrowIfCallbackFailed();
         SqlFunction.ThrowIfBug(code);
         var cause = CauseOf(code);
         if (cause != Cause.FileSystem && connection.Limit.Exceeded is { } exceeded)
@@ -192,10 +192,10 @@ internal static class SqliteErrors
             return new(FailureCode.Forbidden, refusal, code);
         }
 
-        var message = connection.ErrorMessage;
+        var message = connection.Errors.Message;
         if (cause is Cause.FileSystem or Cause.Damage || (cause == Cause.Either && !connection.Limit.IsBounded))
         {
-            throw connection.StorageFailed(code);
+            throw connection.Errors.StorageFailed(code);
         }
 
         return (code & 0xff) switch

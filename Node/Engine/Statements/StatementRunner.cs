@@ -93,7 +93,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
             connection.Counters.EndWrite(statement.Kind, hasFailed: failure is not null);
         }
 
-        connection.ThrowIfChecksumWasWrong();
+        connection.Errors.ThrowIfChecksumWasWrong();
         if (failure is null)
         {
             var rowsAffected = statement.Kind == StatementKind.RowWrite ? connection.Changes : 0;
@@ -146,12 +146,12 @@ internal sealed unsafe class StatementRunner(Connection connection)
                 rows.Add(RowBytesMax);
                 if (isEnough(rows))
                 {
-                    connection.ThrowIfChecksumWasWrong();
+                    connection.Errors.ThrowIfChecksumWasWrong();
                     return LocalTimeRefusal ?? connection.Limit.Exceeded;
                 }
             }
 
-            connection.ThrowIfChecksumWasWrong();
+            connection.Errors.ThrowIfChecksumWasWrong();
             rows ??= new(statement, memory);
             isDone = code == Sqlite3.Done;
             return isDone ? LocalTimeRefusal ?? connection.Limit.Exceeded : SqliteErrors.ToFailure(connection, code);

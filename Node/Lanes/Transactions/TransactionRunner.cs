@@ -304,7 +304,7 @@ internal sealed class TransactionRunner(
         {
             // If another node has an intact copy, the client can retry there.
             var code = damage.KeepsDamaged(e) ? FailureCode.TransactionLost : FailureCode.Repairing;
-            outcome = new(null, DatabaseWriter.Damaged(e) with { Code = code }, IsOver: true);
+            outcome = new(null, e.ToDamageFailure() with { Code = code }, IsOver: true);
             throw;
         }
         finally

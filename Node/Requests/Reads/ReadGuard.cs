@@ -3,7 +3,6 @@ using DistDb.Node.Cluster.Health;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
-using DistDb.Node.Database.Writes;
 using DistDb.Node.Engine;
 using DistDb.Node.Repair.Integrity;
 using DistDb.Node.Requests.Offline;
@@ -114,7 +113,7 @@ internal sealed class ReadGuard(
         {
             if (damage.KeepsDamaged(e))
             {
-                return DatabaseWriter.Damaged(e);
+                return e.ToDamageFailure();
             }
 
             if (!e.IsOfChecksum)
