@@ -195,7 +195,7 @@ internal static class NodeServices
                 provider.GetRequiredService<StatusBuilder>().FindLongerHistory() is { } node
                     ? (node.Id, node.Backups!.Target, node.Archive!.Target)
                     : null,
-            objects => provider.GetService<BackupSchedule>()?.Suspect(objects)
+            objects => provider.GetService<BackupSchedule>()?.Watch.Suspect(objects)
         ));
         services.AddCors();
         services.AddSingleton<DatabaseCatalog>();
@@ -293,32 +293,39 @@ internal static class NodeServices
         IBackupTarget target = ObjectLocation.TryParse(options.Target) is { } location
             ? new BackupBucket(location, $"node-{node.Id}", () => ObjectStore.Open(location, TimeProvider.System), options.Keys)
             : new BackupFolder(options.Target, options.Keys);
-        return new(
-            options,
-            target,
-            new(target, options.Keys, node.Topology.Self.Value, node.Backups.CopyIndexOf, node.TransferFolder.Path)
-            {
-                HasArchive = archive is not null,
-                ArchiveAsync = (index, token) => node.ArchiveAsync(new(index), token),
+        var (time, logger) = (node.AgreedTime, provider.GetRequiredService<ILogger<BackupSchedule>>());
+        var store = new BackupStore(target, options.Keys, node.Topology.Self.Value, node.Backups.CopyIndexOf, node.TransferFolder.Path)
+        {
+            HasArchive = archive is not null,
+            ArchiveAsync = (index, token) => node.ArchiveAsync(new(index), token),
 
-                // A node that is catching up may know only an old membership, or none.
-                IsMember = id => !node.Readiness.IsReady || node.Topology.Membership.Find(new(id)) is not null,
-            },
-            node.Timelines,
-            () => node.Readiness is { IsReady: true, HasBestFiles: true },
-            token => node.Backups.PinAsync(name: null, isStrong: true, token),
-            node.TransferFolder.Path,
-            node.AgreedTime,
-            provider.GetRequiredService<ILogger<BackupSchedule>>()
-        )
+            // A node that is catching up may know only an old membership, or none.
+            IsMember = id => !node.Readiness.IsReady || node.Topology.Membership.Find(new(id)) is not null,
+        };
+        var watch = new BackupWatch(options, target, store, node.Timelines, time, logger)
         {
             Memory = new(node.Folder.UsedBackupsPath, target.Name),
-            AwaitsRestore = () => node.Readiness.AwaitsRestore,
             LacksMain = () => node.Timelines.LacksMain,
             KeptIndexOf = node.KeptIndexOf,
             TimeResetIndex = () => node.TimeResetIndex,
             IsCheckingArchive = () => node.IsCheckingArchive,
+        };
+        var maker = new BackupMaker(
+            options,
+            target,
+            store,
+            watch,
+            token => node.Backups.PinAsync(name: null, isStrong: true, token),
+            node.TransferFolder.Path,
+            time,
+            logger
+        )
+        {
             PruneArchive = options.PrunesArchive && archive is not null ? PruneAsync : null,
+        };
+        return new(options, target, watch, maker, () => node.Readiness is { IsReady: true, HasBestFiles: true }, time, logger)
+        {
+            AwaitsRestore = () => node.Readiness.AwaitsRestore,
         };
 
         async Task PruneAsync(Guid timeline, long index, CancellationToken cancellationToken)

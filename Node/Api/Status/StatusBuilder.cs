@@ -64,17 +64,17 @@ internal sealed class StatusBuilder(
             Verification = view.Verification is { } v ? VerificationStatus.Of(v) : null,
             Verifying = view.VerificationProgress,
             ArchivedIndex = view.ArchivedIndex?.Value,
-            NewestBackupAt = backups?.NewestAt,
+            NewestBackupAt = backups?.Watch.NewestAt,
             Backups = backups is { Options: var schedule }
                 ? new(
                     schedule.Target,
                     schedule.Interval.TotalSeconds,
                     schedule.KeptCount,
                     backups.NextAt,
-                    Shorten(backups.LastFailure),
-                    Shorten(backups.RecentlyDamaged),
-                    Shorten(backups.OtherWriters),
-                    backups.OldestAt
+                    Shorten(backups.Watch.LastFailure),
+                    Shorten(backups.Watch.RecentlyDamaged),
+                    Shorten(backups.Watch.OtherWriters),
+                    backups.Watch.OldestAt
                 )
                 : null,
             Archive = view.Archive is { } a
@@ -144,7 +144,7 @@ internal sealed class StatusBuilder(
         Cluster(listsDatabases: false)
             .Nodes.Where(member => member is { Reachable: true, Status: { Backups.OldestAt: not null, Archive: not null } })
             .Select(member => member.Status!)
-            .Where(node => node.Backups!.OldestAt < (backups?.OldestAt ?? DateTimeOffset.MaxValue))
+            .Where(node => node.Backups!.OldestAt < (backups?.Watch.OldestAt ?? DateTimeOffset.MaxValue))
             .MinBy(node => node.Backups!.OldestAt);
 
     private static MoveStatus StatusOf(string database, DatabaseMove move) =>

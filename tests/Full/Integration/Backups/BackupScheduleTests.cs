@@ -72,7 +72,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
         _isReady = false;
         _time.Advance(2 * _hour);
 
-        await Wait.UntilAsync("the failure is resolved", () => failing.LastFailure is { IsResolved: true });
+        await Wait.UntilAsync("the failure is resolved", () => failing.Watch.LastFailure is { IsResolved: true });
     }
 
     [Fact]
@@ -151,7 +151,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
         for (var made = 1; made <= 3; made++)
         {
             await UntilWaitingAsync(made);
-            schedule.NewestAt.Should().Be(_time.GetUtcNow());
+            schedule.Watch.NewestAt.Should().Be(_time.GetUtcNow());
             _time.Advance(_hour);
         }
 
@@ -390,7 +390,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
             await UntilWaitingAsync(3);
         }
 
-        schedule.OtherWriters.Should().Equal("bbbbbbbb");
+        schedule.Watch.OtherWriters.Should().Equal("bbbbbbbb");
         _notes.Collector.GetSnapshot()[1].Message.Should().Contain("timeline bbbbbbbb, also stores backups");
         Names.Should().HaveCount(4).And.Contain("distdb-20261128T160014Z-aaaaaaaa-7.list");
     }
@@ -403,14 +403,14 @@ public sealed class BackupScheduleTests : IAsyncDisposable
         var bad = BackupList.Read(Path.Combine(Folder, Names[0]))!.Databases[0].Object!.Name;
         File.WriteAllText(Path.Combine(Folder, bad), "CONTENT of a at 7");
 
-        schedule.Suspect([bad]);
+        schedule.Watch.Suspect([bad]);
         _time.Advance(TimeSpan.FromSeconds(2));
         await UntilWaitingAsync(3);
 
         Read(BackupList.Read(Path.Combine(Folder, Names[1]))!.Databases[0].Object!).Should().Be("content of a at 7");
-        schedule.RecentlyDamaged.Should().Equal("a");
+        schedule.Watch.RecentlyDamaged.Should().Equal("a");
         _time.Advance(24 * _hour);
-        schedule.RecentlyDamaged.Should().BeEmpty();
+        schedule.Watch.RecentlyDamaged.Should().BeEmpty();
     }
 
     [Fact]
@@ -423,7 +423,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
             (_failing, _index) = (failing, _index + 1);
             _time.Advance(_hour);
             await UntilWaitingAsync(noteCount);
-            (schedule.LastFailure?.Reason)
+            (schedule.Watch.LastFailure?.Reason)
                 .Should()
                 .Be(failing is null ? null : "1 of 2 databases were not backed up: a. The reason for a: It is damaged");
         }
@@ -444,7 +444,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
         await UntilWaitingAsync(2);
 
         BackupList.Read(Path.Combine(Folder, Names.Single()))!.DescribeGaps().Should().BeNull();
-        schedule.LastFailure.Should().BeNull();
+        schedule.Watch.LastFailure.Should().BeNull();
     }
 
     [Fact]
@@ -473,7 +473,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
         await UntilWaitingAsync(7);
 
         Names.Should().HaveCount(2);
-        schedule.LastFailure!.Reason.Should().StartWith("1 of 2 databases were not backed up: a.");
+        schedule.Watch.LastFailure!.Reason.Should().StartWith("1 of 2 databases were not backed up: a.");
     }
 
     [Fact]
@@ -574,24 +574,19 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     {
         var options = new BackupScheduleOptions(Folder, _hour, keptCount) { KeptAge = keptAge };
         target ??= new BackupFolder(Folder);
-        var schedule = new BackupSchedule(
-            options,
-            target,
-            new(target, keys: null, node: 0, _ => _copyIndex, WorkFolder),
-            _guard,
-            () => _isReady,
-            PinAsync,
-            WorkFolder,
-            _time,
-            _notes
-        )
+        var store = new BackupStore(target, keys: null, node: 0, _ => _copyIndex, WorkFolder);
+        var watch = new BackupWatch(options, target, store, _guard, _time, _notes);
+        var maker = new BackupMaker(options, target, store, watch, PinAsync, WorkFolder, _time, _notes)
         {
-            AwaitsRestore = () => _awaitsRestore,
             PruneArchive = (_, index, _) =>
             {
                 _pruned.Add(index);
                 return Task.CompletedTask;
             },
+        };
+        var schedule = new BackupSchedule(options, target, watch, maker, () => _isReady, _time, _notes)
+        {
+            AwaitsRestore = () => _awaitsRestore,
         };
         _started.Add(schedule);
         await schedule.StartAsync(CancellationToken.None);
