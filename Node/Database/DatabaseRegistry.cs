@@ -3,26 +3,26 @@ using DistDb.Node.Engine;
 namespace DistDb.Node.Database;
 
 /// <summary>The list of databases. It is stored in the cluster's file, so it changes with log entries.</summary>
-internal sealed class DatabaseRegistry(Connection connection) : IDisposable
+internal sealed class DatabaseRegistry(Connection connection)
 {
     /// <summary>Number of dropped databases to remember, so that files left by a crash can be deleted.</summary>
     private const int DroppedMax = 1000;
 
-    private readonly InternalStatement _read = connection.CreateInternal(
+    private readonly InternalStatement _read = connection.KeepInternal(
         "SELECT name, dropped IS NOT NULL, foreign_keys, created FROM _distdb_databases ORDER BY name"
     );
 
-    private readonly InternalStatement _find = connection.CreateInternal(
+    private readonly InternalStatement _find = connection.KeepInternal(
         "SELECT 1 FROM _distdb_databases WHERE name = ?1 AND dropped IS NULL"
     );
 
-    private readonly InternalStatement _add = connection.CreateInternal(
+    private readonly InternalStatement _add = connection.KeepInternal(
         "INSERT OR REPLACE INTO _distdb_databases(name, dropped, foreign_keys, created) VALUES (?1, NULL, ?2, ?3)"
     );
 
-    private readonly InternalStatement _drop = connection.CreateInternal("UPDATE _distdb_databases SET dropped = ?2 WHERE name = ?1");
+    private readonly InternalStatement _drop = connection.KeepInternal("UPDATE _distdb_databases SET dropped = ?2 WHERE name = ?1");
 
-    private readonly InternalStatement _forget = connection.CreateInternal(
+    private readonly InternalStatement _forget = connection.KeepInternal(
         $"""
         DELETE FROM _distdb_databases WHERE name IN (
             SELECT name FROM _distdb_databases WHERE dropped IS NOT NULL ORDER BY dropped DESC, name LIMIT -1 OFFSET {DroppedMax})
@@ -58,13 +58,5 @@ internal sealed class DatabaseRegistry(Connection connection) : IDisposable
     {
         _drop.Bind(1, name).Bind(2, entry).Run();
         _forget.Run();
-    }
-
-    public void Dispose()
-    {
-        foreach (var statement in (ReadOnlySpan<InternalStatement>)[_read, _find, _add, _drop, _forget])
-        {
-            statement.Dispose();
-        }
     }
 }

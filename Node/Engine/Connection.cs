@@ -35,6 +35,7 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>32 MiB.</summary>
     private const int RestoredPagesMax = 8192;
 
+    private readonly List<InternalStatement> _kept = [];
     private GCHandle _self;
     private readonly EntryRandom? _random;
     private readonly bool _isWriter;
@@ -378,6 +379,16 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>Creates an internal statement. Dispose it before the connection.</summary>
     public InternalStatement CreateInternal(string sql) => new(this, sql);
 
+    /// <summary>
+    /// Creates an internal statement that is disposed with the connection. SQLite keeps the file open and locked while a statement is left.
+    /// </summary>
+    public InternalStatement KeepInternal(string sql)
+    {
+        var statement = CreateInternal(sql);
+        _kept.Add(statement);
+        return statement;
+    }
+
     /// <summary>Runs an internal statement once.</summary>
     /// <exception cref="StorageFailedException">It failed.</exception>
     public void RunInternal(string sql)
@@ -577,7 +588,7 @@ internal sealed unsafe class Connection : IDisposable
 
     public void Dispose()
     {
-        Counters.Dispose();
+        _kept.ForEach(statement => statement.Dispose());
         if (_handle != 0)
         {
             _ = Sqlite.sqlite3_close_v2(_handle);

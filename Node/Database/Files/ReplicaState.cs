@@ -6,12 +6,12 @@ namespace DistDb.Node.Database.Files;
 /// A database file's position in the log and its mark, which are committed together with its content. Each method throws a
 /// <see cref="StorageFailedException"/> if the storage fails.
 /// </summary>
-internal sealed class ReplicaState(Connection connection) : IDisposable
+internal sealed class ReplicaState(Connection connection)
 {
     /// <summary>Selects the last entry, its time, and the encoded mark or NULL.</summary>
     public const string Query = "SELECT applied_index, time_ms, nullif(pin, 0) FROM _distdb_state";
 
-    private readonly InternalStatement _store = connection.CreateInternal("UPDATE _distdb_state SET applied_index = ?1, time_ms = ?2");
+    private readonly InternalStatement _store = connection.KeepInternal("UPDATE _distdb_state SET applied_index = ?1, time_ms = ?2");
 
     /// <summary>The last log entry that the content includes, as of the last commit.</summary>
     public long AppliedIndex { get; private set; }
@@ -55,6 +55,4 @@ internal sealed class ReplicaState(Connection connection) : IDisposable
 
     /// <summary>Notes that an entry was committed.</summary>
     public void OnCommitted(long index, long timeMs) => (AppliedIndex, AppliedTimeMs, Mark) = (index, timeMs, NextMark);
-
-    public void Dispose() => _store.Dispose();
 }

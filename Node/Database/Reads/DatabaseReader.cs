@@ -41,7 +41,7 @@ internal sealed class DatabaseReader : IDisposable
         _runner = new(_connection) { RowBytesMax = options.ResultBytesMax };
         _innerQueries = new(_connection);
         _options = options;
-        _pin = _connection.CreateInternal("SELECT max(rowid) FROM sqlite_schema");
+        _pin = _connection.KeepInternal("SELECT max(rowid) FROM sqlite_schema");
         _resultBytesMax = options.ResultBytesMax;
     }
 
@@ -161,8 +161,8 @@ internal sealed class DatabaseReader : IDisposable
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public ChangeReading ReadChanges(ChangePosition after, long bytesMax)
     {
-        _readChangesState ??= _connection.CreateInternal("SELECT floor, applied_index FROM _distdb_changes_state, _distdb_state");
-        _readChanges ??= _connection.CreateInternal("SELECT id, is_last, time_ms, changes FROM _distdb_changes WHERE id > ?1 ORDER BY id");
+        _readChangesState ??= _connection.KeepInternal("SELECT floor, applied_index FROM _distdb_changes_state, _distdb_state");
+        _readChanges ??= _connection.KeepInternal("SELECT id, is_last, time_ms, changes FROM _distdb_changes WHERE id > ?1 ORDER BY id");
         _connection.RunInternal("BEGIN");
         try
         {
@@ -219,9 +219,6 @@ internal sealed class DatabaseReader : IDisposable
 
     public void Dispose()
     {
-        _readChangesState?.Dispose();
-        _readChanges?.Dispose();
-        _pin.Dispose();
         _options.QueryMemory.GiveBack(_connection.Path, Interlocked.Exchange(ref _reservedBytes, 0));
         _statements.Dispose();
         _connection.Dispose();

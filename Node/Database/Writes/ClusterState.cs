@@ -8,7 +8,7 @@ namespace DistDb.Node.Database.Writes;
 /// (<see cref="DatabaseName.Cluster"/>). The setters change it as part of the open entry; the properties are as of the last commit. Each
 /// method throws a <see cref="StorageFailedException"/> if the storage fails.
 /// </summary>
-internal sealed class ClusterState(Connection connection) : IDisposable
+internal sealed class ClusterState(Connection connection)
 {
     /// <summary>Creates missing tables.</summary>
     public static readonly IReadOnlyList<string> Create =
@@ -155,13 +155,6 @@ internal sealed class ClusterState(Connection connection) : IDisposable
             value is null ? "DELETE FROM _distdb_settings WHERE name = ?1" : "INSERT OR REPLACE INTO _distdb_settings VALUES (?1, ?2)"
         );
         (value is null ? statement : statement.Bind(2, value)).Bind(1, name).Run();
-    }
-
-    public void Dispose()
-    {
-        Registry.Dispose();
-        Tokens.Dispose();
-        Queries.Dispose();
     }
 
     private void Set(string name, Func<InternalStatement, InternalStatement> bindValue)

@@ -557,17 +557,6 @@ internal sealed class DatabaseWriter : IDisposable
     {
         _stage.Move(WriterStage.Closed);
         _cache.Dispose();
-        _writes.Dispose();
-        _size.Dispose();
-        Cluster?.Dispose();
-        History?.Dispose();
-        _state.Dispose();
-        _changeLog.Dispose();
-        _schema.Dispose();
-        _savepoint.Dispose();
-        _statements.Dispose();
-        _transaction.Dispose();
-        _compactor.Dispose();
         _connection.Dispose();
     }
 

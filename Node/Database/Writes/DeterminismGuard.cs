@@ -9,7 +9,7 @@ namespace DistDb.Node.Database.Writes;
 /// Refuses the statements whose results would differ between replicas in ways that SQLite's authorizer cannot see. Only the leader refuses
 /// them, because the log of an earlier release may contain such a statement.
 /// </summary>
-internal sealed class DeterminismGuard(Connection connection, WriterSchema schema) : IDisposable
+internal sealed class DeterminismGuard(Connection connection, WriterSchema schema)
 {
     private const string Sequences = "sqlite_sequence";
 
@@ -22,7 +22,7 @@ internal sealed class DeterminismGuard(Connection connection, WriterSchema schem
 
     // SQLite recompiles this statement whenever the schema has changed or was discarded. Discarding the schema closes all virtual tables,
     // and some rollbacks do so without WriterSchema's knowledge.
-    private readonly InternalStatement _useSchema = connection.CreateInternal("SELECT 1 FROM main.sqlite_master LIMIT 0");
+    private readonly InternalStatement _useSchema = connection.KeepInternal("SELECT 1 FROM main.sqlite_master LIMIT 0");
     private int? _schemaGeneration;
     private List<string> _unwatchedTables = [];
 
@@ -96,8 +96,6 @@ internal sealed class DeterminismGuard(Connection connection, WriterSchema schem
 
     /// <summary>Must be called after a statement, regardless of its outcome.</summary>
     public void Release() => _innerQueries.End();
-
-    public void Dispose() => _useSchema.Dispose();
 
     /// <summary>Watches all FTS5 tables, because a statement can reach any of them through another virtual table.</summary>
     private void WatchVirtualTables()

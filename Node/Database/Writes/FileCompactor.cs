@@ -7,7 +7,7 @@ namespace DistDb.Node.Database.Writes;
 /// Returns free pages of a database file to the operating system, in short steps between log entries. The last pages of the file are moved
 /// into the free pages, so the rows, their rowids and their order stay the same.
 /// </summary>
-internal sealed class FileCompactor(Connection connection, WriterTransaction transaction, int freePercentMax) : IDisposable
+internal sealed class FileCompactor(Connection connection, WriterTransaction transaction, int freePercentMax)
 {
     /// <summary>Fewer free pages are not worth the work: 1 MiB.</summary>
     private const int FreePagesMin = 256;
@@ -17,9 +17,9 @@ internal sealed class FileCompactor(Connection connection, WriterTransaction tra
 
     private static readonly TimeSpan _stepMax = TimeSpan.FromMilliseconds(5);
 
-    private readonly InternalStatement _countFree = connection.CreateInternal("PRAGMA freelist_count");
-    private readonly InternalStatement _countAll = connection.CreateInternal("PRAGMA page_count");
-    private readonly InternalStatement _release = connection.CreateInternal("PRAGMA incremental_vacuum(16)");
+    private readonly InternalStatement _countFree = connection.KeepInternal("PRAGMA freelist_count");
+    private readonly InternalStatement _countAll = connection.KeepInternal("PRAGMA page_count");
+    private readonly InternalStatement _release = connection.KeepInternal("PRAGMA incremental_vacuum(16)");
 
     private bool _isRunning;
 
@@ -63,13 +63,6 @@ internal sealed class FileCompactor(Connection connection, WriterTransaction tra
 
         transaction.Begin();
         return fits;
-    }
-
-    public void Dispose()
-    {
-        _countFree.Dispose();
-        _countAll.Dispose();
-        _release.Dispose();
     }
 
     private static long Read(InternalStatement statement)

@@ -23,7 +23,7 @@ internal sealed class IdempotencyStore(
     Connection connection,
     long countMax = DatabaseOptions.RememberedCountMax,
     long bytesMax = DatabaseOptions.RememberedTotalBytesMax
-) : IDisposable
+)
 {
     /// <summary>The value of <see cref="KeyClock.LagMs"/>, which converts the time of a key to the log's time.</summary>
     public const string Lag = "ifnull((SELECT fingerprint FROM _distdb_requests WHERE key = ''), 0)";
@@ -75,51 +75,51 @@ internal sealed class IdempotencyStore(
     /// </summary>
     private const int ForgottenAtOnce = 64;
 
-    private readonly InternalStatement _find = connection.CreateInternal(
+    private readonly InternalStatement _find = connection.KeepInternal(
         "SELECT fingerprint, entry_index, results, time_ms FROM _distdb_requests WHERE key = ?1"
     );
 
-    private readonly InternalStatement _store = connection.CreateInternal(
+    private readonly InternalStatement _store = connection.KeepInternal(
         "REPLACE INTO _distdb_requests(key, fingerprint, entry_index, time_ms, results) VALUES (?1, ?2, ?3, ?4, ?5)"
     );
 
     // This update does not change the totals, so no limit has to be checked.
-    private readonly InternalStatement _replaceSameSize = connection.CreateInternal(
+    private readonly InternalStatement _replaceSameSize = connection.KeepInternal(
         """
         UPDATE _distdb_requests SET fingerprint = ?2, entry_index = ?3, time_ms = ?4, results = ?5
         WHERE key = ?1 AND length(results) = length(?5)
         """
     );
 
-    private readonly InternalStatement _findOldest = connection.CreateInternal(
+    private readonly InternalStatement _findOldest = connection.KeepInternal(
         "SELECT key, time_ms FROM _distdb_requests WHERE key <> '' ORDER BY time_ms, key LIMIT 1"
     );
 
-    private readonly InternalStatement _forgetResult = connection.CreateInternal(
+    private readonly InternalStatement _forgetResult = connection.KeepInternal(
         $"UPDATE _distdb_requests SET results = {NoResults} WHERE key = ?1"
     );
 
-    private readonly InternalStatement _findOldestResult = connection.CreateInternal(
+    private readonly InternalStatement _findOldestResult = connection.KeepInternal(
         $"""
         SELECT key, time_ms, length(results) - length({NoResults}) FROM _distdb_requests
         WHERE time_ms >= ?1 AND length(results) > {SmallBytes} ORDER BY time_ms, key LIMIT 1
         """
     );
 
-    private readonly InternalStatement _readClock = connection.CreateInternal(
+    private readonly InternalStatement _readClock = connection.KeepInternal(
         """
         SELECT (SELECT max(time_ms) FROM _distdb_requests), fingerprint, entry_index
         FROM (SELECT 1) LEFT JOIN _distdb_requests ON key = ''
         """
     );
 
-    private readonly InternalStatement _measure = connection.CreateInternal(
+    private readonly InternalStatement _measure = connection.KeepInternal(
         $"SELECT {InternalSchema.RequestBytes} FROM _distdb_requests WHERE key = ?1"
     );
 
-    private readonly InternalStatement _forget = connection.CreateInternal("DELETE FROM _distdb_requests WHERE key = ?1");
+    private readonly InternalStatement _forget = connection.KeepInternal("DELETE FROM _distdb_requests WHERE key = ?1");
 
-    private readonly InternalStatement _renumber = connection.CreateInternal(
+    private readonly InternalStatement _renumber = connection.KeepInternal(
         "UPDATE _distdb_requests SET entry_index = ?3 WHERE time_ms = ?1 AND entry_index = ?2 AND key <> ''"
     );
 
@@ -128,9 +128,9 @@ internal sealed class IdempotencyStore(
     private long _storedMs;
 
     // The totals are stored: counting a million rows at each write would be too slow, and totals in memory would miss rollbacks.
-    private readonly InternalStatement _readTotals = connection.CreateInternal("SELECT count, bytes FROM _distdb_request_totals");
+    private readonly InternalStatement _readTotals = connection.KeepInternal("SELECT count, bytes FROM _distdb_request_totals");
 
-    private readonly InternalStatement _storeTotals = connection.CreateInternal("UPDATE _distdb_request_totals SET count = ?1, bytes = ?2");
+    private readonly InternalStatement _storeTotals = connection.KeepInternal("UPDATE _distdb_request_totals SET count = ?1, bytes = ?2");
 
     /// <summary>Looks up a write before it is executed.</summary>
     /// <returns>
@@ -303,22 +303,6 @@ internal sealed class IdempotencyStore(
         {
             _renumber.Bind(1, _storedMs).Bind(2, entry.Index).Bind(3, index).Run();
         }
-    }
-
-    public void Dispose()
-    {
-        _find.Dispose();
-        _renumber.Dispose();
-        _store.Dispose();
-        _replaceSameSize.Dispose();
-        _findOldest.Dispose();
-        _findOldestResult.Dispose();
-        _forgetResult.Dispose();
-        _readClock.Dispose();
-        _measure.Dispose();
-        _forget.Dispose();
-        _readTotals.Dispose();
-        _storeTotals.Dispose();
     }
 
     /// <summary>Deletes a key if it exists.</summary>

@@ -9,7 +9,7 @@ namespace DistDb.Node.Database.Writes;
 /// The rows of <c>history_query.queries</c>: one for each write of a client, and for each read if reads are recorded. They are created from
 /// the log only, so that all nodes have the same rows.
 /// </summary>
-internal sealed class QueryHistory(Connection connection) : IDisposable
+internal sealed class QueryHistory(Connection connection)
 {
     /// <summary>Maximum length of a stored query, in characters.</summary>
     public const int QueryLengthMax = 8192;
@@ -42,18 +42,18 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
             """,
     ];
 
-    private readonly InternalStatement _insert = connection.CreateInternal(
+    private readonly InternalStatement _insert = connection.KeepInternal(
         """
         INSERT INTO queries(entry, time, node, node_address, client, token, "database", "table", operation, query, rows_affected)
         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)
         """
     );
 
-    private readonly InternalStatement _deleteExcess = connection.CreateInternal(
+    private readonly InternalStatement _deleteExcess = connection.KeepInternal(
         $"DELETE FROM queries WHERE id <= (SELECT max(id) FROM queries) - ?1 AND id < (SELECT min(id) FROM queries) + {DeletedAtOnce}"
     );
 
-    private readonly InternalStatement _deleteOld = connection.CreateInternal(
+    private readonly InternalStatement _deleteOld = connection.KeepInternal(
         $"""
         DELETE FROM queries
         WHERE id < coalesce((SELECT id FROM queries WHERE time >= ?1 ORDER BY id LIMIT 1), 9223372036854775807)
@@ -61,7 +61,7 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
         """
     );
 
-    private readonly InternalStatement _findSurvivor = connection.CreateInternal(
+    private readonly InternalStatement _findSurvivor = connection.KeepInternal(
         $"""
         SELECT 1 FROM queries
         WHERE id = (SELECT min(id) FROM queries) + {DeletedAtOnce - 1} AND id > (SELECT max(id) FROM queries) - ?1 AND time >= ?2
@@ -85,14 +85,6 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
                 DeleteExpired(batch);
             }
         }
-    }
-
-    public void Dispose()
-    {
-        _insert.Dispose();
-        _deleteExcess.Dispose();
-        _deleteOld.Dispose();
-        _findSurvivor.Dispose();
     }
 
     /// <summary>

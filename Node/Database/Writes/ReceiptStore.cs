@@ -10,20 +10,20 @@ namespace DistDb.Node.Database.Writes;
 /// The receipts of a database's offline writes (<see cref="OfflineContext"/>). They are committed together with their writes, on every
 /// replica. Unlike idempotency keys, they never expire: only their outbox deletes them.
 /// </summary>
-internal sealed class ReceiptStore(Connection connection) : IDisposable
+internal sealed class ReceiptStore(Connection connection)
 {
-    private readonly InternalStatement _readOutbox = connection.CreateInternal("SELECT fence, settled FROM _distdb_outboxes WHERE id = ?1");
+    private readonly InternalStatement _readOutbox = connection.KeepInternal("SELECT fence, settled FROM _distdb_outboxes WHERE id = ?1");
 
-    private readonly InternalStatement _storeOutbox = connection.CreateInternal(
+    private readonly InternalStatement _storeOutbox = connection.KeepInternal(
         "INSERT INTO _distdb_outboxes VALUES (?1, ?2, ?3) ON CONFLICT DO UPDATE SET fence = max(fence, ?2), settled = max(settled, ?3)"
     );
 
-    private readonly InternalStatement _list = connection.CreateInternal(
+    private readonly InternalStatement _list = connection.KeepInternal(
         "SELECT number, request, time_ms FROM _distdb_receipts WHERE outbox = ?1 AND number BETWEEN ?2 AND ?3"
     );
 
-    private readonly InternalStatement _add = connection.CreateInternal("INSERT OR IGNORE INTO _distdb_receipts VALUES (?1, ?2, ?3, ?4)");
-    private readonly InternalStatement _trim = connection.CreateInternal(
+    private readonly InternalStatement _add = connection.KeepInternal("INSERT OR IGNORE INTO _distdb_receipts VALUES (?1, ?2, ?3, ?4)");
+    private readonly InternalStatement _trim = connection.KeepInternal(
         "DELETE FROM _distdb_receipts WHERE outbox = ?1 AND number < ?2 AND (request = 0 OR number < ?3)"
     );
 
@@ -69,14 +69,6 @@ internal sealed class ReceiptStore(Connection connection) : IDisposable
         var outbox = id.ToByteArray();
         var (epoch, settled) = ReadOutbox(outbox);
         return new(epoch, settled, List(outbox, 0, long.MaxValue));
-    }
-
-    public void Dispose()
-    {
-        foreach (var statement in (ReadOnlySpan<InternalStatement>)[_readOutbox, _storeOutbox, _list, _add, _trim])
-        {
-            statement.Dispose();
-        }
     }
 
     private (long Epoch, long Settled) ReadOutbox(byte[] outbox)

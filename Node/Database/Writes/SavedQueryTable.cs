@@ -4,7 +4,7 @@ using DistDb.Node.Engine;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>The saved queries of all databases, stored in the cluster's file, so that they change with log entries.</summary>
-internal sealed class SavedQueryTable(Connection connection) : IDisposable
+internal sealed class SavedQueryTable(Connection connection)
 {
     /// <summary>Maximum number of queries, because each node keeps all of them in memory.</summary>
     public const int CountMax = 1000;
@@ -12,12 +12,12 @@ internal sealed class SavedQueryTable(Connection connection) : IDisposable
     /// <summary>Maximum length of all queries together, in characters.</summary>
     public const int TotalLengthMax = 2_000_000;
 
-    private readonly InternalStatement _read = connection.CreateInternal(
+    private readonly InternalStatement _read = connection.KeepInternal(
         "SELECT database, name, sql FROM _distdb_queries ORDER BY database, name"
     );
 
     // Measures all other queries, the other queries in the same database, and the query that is being replaced.
-    private readonly InternalStatement _measure = connection.CreateInternal(
+    private readonly InternalStatement _measure = connection.KeepInternal(
         """
         SELECT count(*) FILTER (WHERE other), total(length) FILTER (WHERE other),
             count(*) FILTER (WHERE other AND own), total(length) FILTER (WHERE other AND own), total(length) FILTER (WHERE NOT other)
@@ -26,16 +26,16 @@ internal sealed class SavedQueryTable(Connection connection) : IDisposable
     );
 
     // Saving the same text again is no conflict, so a client can repeat a request whose response was lost.
-    private readonly InternalStatement _save = connection.CreateInternal(
+    private readonly InternalStatement _save = connection.KeepInternal(
         """
         INSERT OR REPLACE INTO _distdb_queries SELECT ?1, ?2, ?3
         WHERE ?4 OR NOT EXISTS (SELECT 1 FROM _distdb_queries WHERE database = ?1 AND name = ?2 AND sql <> ?3)
         """
     );
 
-    private readonly InternalStatement _delete = connection.CreateInternal("DELETE FROM _distdb_queries WHERE database = ?1 AND name = ?2");
+    private readonly InternalStatement _delete = connection.KeepInternal("DELETE FROM _distdb_queries WHERE database = ?1 AND name = ?2");
 
-    private readonly InternalStatement _deleteAll = connection.CreateInternal("DELETE FROM _distdb_queries WHERE database = ?1");
+    private readonly InternalStatement _deleteAll = connection.KeepInternal("DELETE FROM _distdb_queries WHERE database = ?1");
 
     private bool _isTouched;
 
@@ -129,13 +129,5 @@ internal sealed class SavedQueryTable(Connection connection) : IDisposable
     {
         _isTouched = true;
         _deleteAll.Bind(1, database).Run();
-    }
-
-    public void Dispose()
-    {
-        foreach (var statement in (ReadOnlySpan<InternalStatement>)[_read, _measure, _save, _delete, _deleteAll])
-        {
-            statement.Dispose();
-        }
     }
 }

@@ -9,15 +9,15 @@ namespace DistDb.Node.Database.Writes;
 /// that the leader rejects is not in the log, and a write that it accepts is applied everywhere.
 /// </summary>
 /// <param name="bytesMax">The limit; 0 for none.</param>
-internal sealed class SizeLimit(Connection connection, long bytesMax) : IDisposable
+internal sealed class SizeLimit(Connection connection, long bytesMax)
 {
-    private readonly InternalStatement _pageBytes = connection.CreateInternal("PRAGMA page_size");
-    private readonly InternalStatement _pages = connection.CreateInternal("PRAGMA page_count");
-    private readonly InternalStatement _freePages = connection.CreateInternal("PRAGMA freelist_count");
+    private readonly InternalStatement _pageBytes = connection.KeepInternal("PRAGMA page_size");
+    private readonly InternalStatement _pages = connection.KeepInternal("PRAGMA page_count");
+    private readonly InternalStatement _freePages = connection.KeepInternal("PRAGMA freelist_count");
 
     // The idempotency keys and the change feed have their own limits, and clients cannot delete them. A key also has a fingerprint, an
     // index entry and up to a page of unused space.
-    private readonly InternalStatement _internalBytes = connection.CreateInternal(
+    private readonly InternalStatement _internalBytes = connection.KeepInternal(
         $"""
         SELECT count * 128 + bytes + min(bytes / 2, count * 4096)
             + ifnull((SELECT sum FROM _distdb_changes ORDER BY id DESC LIMIT 1), 0)
@@ -92,14 +92,6 @@ internal sealed class SizeLimit(Connection connection, long bytesMax) : IDisposa
                 $"The database would have {after} bytes, but its limit is {bytesMax} (--max-database). Nothing was changed; "
                     + (onlyDeletes ? "drop the triggers that add rows." : "delete rows or drop tables first.")
             );
-    }
-
-    public void Dispose()
-    {
-        foreach (var statement in (ReadOnlySpan<InternalStatement>)[_pageBytes, _pages, _freePages, _internalBytes])
-        {
-            statement.Dispose();
-        }
     }
 
     private static long Read(InternalStatement statement)

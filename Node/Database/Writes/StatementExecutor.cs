@@ -33,7 +33,7 @@ internal sealed class StatementExecutor(
     FileCompactor compactor,
     DatabaseOptions options,
     bool foreignKeys
-) : IDisposable
+)
 {
     /// <summary>Returns a row if a table's rowid is its primary key. Any other key has an index.</summary>
     private const string FindRowidKey = """
@@ -41,10 +41,10 @@ internal sealed class StatementExecutor(
         WHERE pk = 1 AND NOT EXISTS (SELECT 1 FROM temp.pragma_index_list(?1) WHERE origin = 'pk')
         """;
 
-    private readonly InternalStatement _changeNothing = connection.CreateInternal("UPDATE _distdb_state SET pin = pin WHERE 0");
-    private readonly InternalStatement _beginStep = connection.CreateInternal("SAVEPOINT step");
-    private readonly InternalStatement _releaseStep = connection.CreateInternal("RELEASE step");
-    private readonly InternalStatement _rollBackStep = connection.CreateInternal("ROLLBACK TO step");
+    private readonly InternalStatement _changeNothing = connection.KeepInternal("UPDATE _distdb_state SET pin = pin WHERE 0");
+    private readonly InternalStatement _beginStep = connection.KeepInternal("SAVEPOINT step");
+    private readonly InternalStatement _releaseStep = connection.KeepInternal("RELEASE step");
+    private readonly InternalStatement _rollBackStep = connection.KeepInternal("ROLLBACK TO step");
 
     private readonly StatementRunner _runner = new(connection);
     private readonly DeterminismGuard _guard = new(connection, schema);
@@ -183,15 +183,6 @@ internal sealed class StatementExecutor(
         }
 
         return new(Finish(run).Result, run.Failure);
-    }
-
-    public void Dispose()
-    {
-        _changeNothing.Dispose();
-        _beginStep.Dispose();
-        _releaseStep.Dispose();
-        _rollBackStep.Dispose();
-        _guard.Dispose();
     }
 
     /// <summary>Sets all state that belongs to an execution, or resets it if the scope is null.</summary>

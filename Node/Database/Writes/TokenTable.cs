@@ -8,7 +8,7 @@ namespace DistDb.Node.Database.Writes;
 /// Therefore, the first token must be able to create others: it has the role <c>admin</c> and never expires, and the last such token cannot
 /// be revoked.
 /// </summary>
-internal sealed class TokenTable(Connection connection) : IDisposable
+internal sealed class TokenTable(Connection connection)
 {
     /// <summary>
     /// Maximum number of tokens: four for each database at the maximum number of databases. Each node keeps all of them in memory.
@@ -38,18 +38,16 @@ internal sealed class TokenTable(Connection connection) : IDisposable
         FROM _distdb_tokens AS token
         """;
 
-    private readonly InternalStatement _read = connection.CreateInternal($"{Select} WHERE name = ?1");
+    private readonly InternalStatement _read = connection.KeepInternal($"{Select} WHERE name = ?1");
 
-    private readonly InternalStatement _add = connection.CreateInternal(
+    private readonly InternalStatement _add = connection.KeepInternal(
         "INSERT INTO _distdb_tokens(name, hash, role, databases, created_ms, expires_ms) VALUES (?1, ?2, ?3, "
             + "nullif(?4, ''), ?5, nullif(?6, 0))"
     );
 
-    private readonly InternalStatement _remove = connection.CreateInternal("DELETE FROM _distdb_tokens WHERE name = ?1");
+    private readonly InternalStatement _remove = connection.KeepInternal("DELETE FROM _distdb_tokens WHERE name = ?1");
 
-    private readonly InternalStatement _setDatabases = connection.CreateInternal(
-        "UPDATE _distdb_tokens SET databases = ?2 WHERE name = ?1"
-    );
+    private readonly InternalStatement _setDatabases = connection.KeepInternal("UPDATE _distdb_tokens SET databases = ?2 WHERE name = ?1");
 
     // The names of the rows that the open entry has written. Only the table knows which of these changes were rolled back.
     private readonly HashSet<string> _touched = [];
@@ -236,14 +234,6 @@ internal sealed class TokenTable(Connection connection) : IDisposable
             {
                 Delete(token.Name);
             }
-        }
-    }
-
-    public void Dispose()
-    {
-        foreach (var statement in (ReadOnlySpan<InternalStatement>)[_read, _add, _remove, _setDatabases])
-        {
-            statement.Dispose();
         }
     }
 

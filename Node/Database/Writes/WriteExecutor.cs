@@ -23,7 +23,7 @@ internal sealed class WriteExecutor(
     ChangeLog changeLog,
     StatisticsTable statistics,
     StagedRows staged
-) : IDisposable
+)
 {
     private readonly IdempotencyStore _requests = new(connection);
     private readonly ReceiptStore _receipts = new(connection);
@@ -139,12 +139,6 @@ internal sealed class WriteExecutor(
 
     /// <inheritdoc cref="IdempotencyStore.Renumber"/>
     public void Renumber(EntryContext entry, long index) => _requests.Renumber(entry, index);
-
-    public void Dispose()
-    {
-        _requests.Dispose();
-        _receipts.Dispose();
-    }
 
     /// <summary>The stored result for a write's idempotency key; null if the write has no key, or the key is new.</summary>
     private WriteOutcome? FindRequest(EntryContext entry, WriteCommand command) =>

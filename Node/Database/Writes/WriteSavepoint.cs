@@ -19,7 +19,7 @@ internal sealed class WriteSavepoint(
     WriterSchema schema,
     ChangeCapture changes,
     ChangeLog changeLog
-) : IDisposable
+)
 {
     /// <summary>
     /// SQLite deletes the journal of savepoints only when its whole transaction ends, and an idle writer keeps that transaction open. If a
@@ -27,10 +27,10 @@ internal sealed class WriteSavepoint(
     /// </summary>
     private const long KeptJournalBytesMax = 8 << 20;
 
-    private readonly InternalStatement _pin = connection.CreateInternal("UPDATE _distdb_state SET pin = pin");
-    private readonly InternalStatement _savepoint = connection.CreateInternal("SAVEPOINT write");
-    private readonly InternalStatement _release = connection.CreateInternal("RELEASE write");
-    private readonly InternalStatement _rollbackTo = connection.CreateInternal("ROLLBACK TO write");
+    private readonly InternalStatement _pin = connection.KeepInternal("UPDATE _distdb_state SET pin = pin");
+    private readonly InternalStatement _savepoint = connection.KeepInternal("SAVEPOINT write");
+    private readonly InternalStatement _release = connection.KeepInternal("RELEASE write");
+    private readonly InternalStatement _rollbackTo = connection.KeepInternal("ROLLBACK TO write");
 
     private ChangeCapture.Position _mark;
     private bool _hasSavepoint;
@@ -107,14 +107,6 @@ internal sealed class WriteSavepoint(
             _release.Run();
             End(hasSucceeded: false);
         }
-    }
-
-    public void Dispose()
-    {
-        _pin.Dispose();
-        _savepoint.Dispose();
-        _release.Dispose();
-        _rollbackTo.Dispose();
     }
 
     private static bool MayCreateVirtualTable(Statement statement) => statement.Sql.Contains("VIRTUAL", StringComparison.OrdinalIgnoreCase);

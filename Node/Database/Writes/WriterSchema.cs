@@ -11,11 +11,11 @@ namespace DistDb.Node.Database.Writes;
 /// </summary>
 /// <param name="changes">Holds the definitions of the changed tables.</param>
 /// <param name="foreignKeys">Whether the database enforces foreign keys.</param>
-internal sealed class WriterSchema(Connection connection, StatementCache cache, ChangeCapture changes, bool foreignKeys) : IDisposable
+internal sealed class WriterSchema(Connection connection, StatementCache cache, ChangeCapture changes, bool foreignKeys)
 {
-    private readonly InternalStatement _findIntruder = connection.CreateInternal(InternalSchema.FindIntruder);
-    private readonly InternalStatement _flush = connection.CreateInternal("SAVEPOINT flush");
-    private readonly InternalStatement _endFlush = connection.CreateInternal("RELEASE flush");
+    private readonly InternalStatement _findIntruder = connection.KeepInternal(InternalSchema.FindIntruder);
+    private readonly InternalStatement _flush = connection.KeepInternal("SAVEPOINT flush");
+    private readonly InternalStatement _endFlush = connection.KeepInternal("RELEASE flush");
 
     private VirtualTables? _virtualTables;
     private bool _isAnalyzedByWrite;
@@ -227,13 +227,6 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
             // The tables are closed now. After an error, an extension may have left a statement running, which prevents savepoints.
             connection.ResetStatements();
         }
-    }
-
-    public void Dispose()
-    {
-        _findIntruder.Dispose();
-        _flush.Dispose();
-        _endFlush.Dispose();
     }
 
     /// <summary>

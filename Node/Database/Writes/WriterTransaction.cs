@@ -9,12 +9,12 @@ namespace DistDb.Node.Database.Writes;
 /// program can change the content. It is interrupted only by a commit, a rollback or a checkpoint, and <see cref="Begin"/> checks
 /// afterwards whether another program has written to the file.
 /// </summary>
-internal sealed class WriterTransaction(Connection connection, WriteAheadLog wal) : IDisposable
+internal sealed class WriterTransaction(Connection connection, WriteAheadLog wal)
 {
-    private readonly InternalStatement _begin = connection.CreateInternal("BEGIN IMMEDIATE");
-    private readonly InternalStatement _commit = connection.CreateInternal("COMMIT");
-    private readonly InternalStatement _rollback = connection.CreateInternal("ROLLBACK");
-    private readonly InternalStatement _readDataVersion = connection.CreateInternal("PRAGMA data_version");
+    private readonly InternalStatement _begin = connection.KeepInternal("BEGIN IMMEDIATE");
+    private readonly InternalStatement _commit = connection.KeepInternal("COMMIT");
+    private readonly InternalStatement _rollback = connection.KeepInternal("ROLLBACK");
+    private readonly InternalStatement _readDataVersion = connection.KeepInternal("PRAGMA data_version");
 
     private long? _dataVersion;
     private bool _isOpen;
@@ -102,13 +102,5 @@ internal sealed class WriterTransaction(Connection connection, WriteAheadLog wal
                     + "please report it with the table's definition.",
                 e.SqliteCode
             );
-    }
-
-    public void Dispose()
-    {
-        _begin.Dispose();
-        _commit.Dispose();
-        _rollback.Dispose();
-        _readDataVersion.Dispose();
     }
 }

@@ -12,7 +12,7 @@ namespace DistDb.Node.Engine.Changes;
 /// _distdb_changes_state  floor: all changes after this entry are available; NULL if none were ever kept, -1 if none are kept
 /// </code>
 /// </summary>
-internal sealed class ChangeLog : IDisposable
+internal sealed class ChangeLog
 {
     /// <summary>
     /// An entry with more bytes or changes than this is stored in pieces, so that a client does not have to hold all of it in memory.
@@ -53,8 +53,8 @@ internal sealed class ChangeLog : IDisposable
     public ChangeLog(Connection connection, ChangeCapture capture)
     {
         _capture = capture;
-        _insert = connection.CreateInternal("INSERT INTO _distdb_changes VALUES (?1, ?2, ?3, ?4, ?5)");
-        _readState = connection.CreateInternal(
+        _insert = connection.KeepInternal("INSERT INTO _distdb_changes VALUES (?1, ?2, ?3, ?4, ?5)");
+        _readState = connection.KeepInternal(
             $"""
             SELECT floor,
                 coalesce((SELECT sum FROM _distdb_changes ORDER BY id DESC LIMIT 1), 0),
@@ -62,13 +62,13 @@ internal sealed class ChangeLog : IDisposable
             FROM _distdb_changes_state
             """
         );
-        _setFloor = connection.CreateInternal("UPDATE _distdb_changes_state SET floor = ?1");
-        _findKept = connection.CreateInternal("SELECT id, sum FROM _distdb_changes WHERE is_last = 1 AND sum >= ?1 ORDER BY id LIMIT 1");
-        _findExpired = connection.CreateInternal(
+        _setFloor = connection.KeepInternal("UPDATE _distdb_changes_state SET floor = ?1");
+        _findKept = connection.KeepInternal("SELECT id, sum FROM _distdb_changes WHERE is_last = 1 AND sum >= ?1 ORDER BY id LIMIT 1");
+        _findExpired = connection.KeepInternal(
             "SELECT id, sum FROM _distdb_changes WHERE id < ?1 AND is_last = 1 AND time_ms <= ?2 ORDER BY id DESC LIMIT 1"
         );
-        _drop = connection.CreateInternal("DELETE FROM _distdb_changes WHERE id <= ?1");
-        _renumber = connection.CreateInternal("UPDATE _distdb_changes SET id = id - ?1 + ?2 WHERE id >= ?1");
+        _drop = connection.KeepInternal("DELETE FROM _distdb_changes WHERE id <= ?1");
+        _renumber = connection.KeepInternal("UPDATE _distdb_changes SET id = id - ?1 + ?2 WHERE id >= ?1");
     }
 
     /// <summary>Set by entries with changes for subscribers. The owner resets it for each commit.</summary>
@@ -194,17 +194,6 @@ internal sealed class ChangeLog : IDisposable
         _capture.End();
         _pieceCount = 0;
         _isKnown &= isCommitted;
-    }
-
-    public void Dispose()
-    {
-        _insert.Dispose();
-        _readState.Dispose();
-        _setFloor.Dispose();
-        _findKept.Dispose();
-        _findExpired.Dispose();
-        _drop.Dispose();
-        _renumber.Dispose();
     }
 
     private void Restart(long floor)

@@ -12,7 +12,7 @@ namespace DistDb.Node.Engine.Statements;
 /// therefore set to marker values before the statement, and the functions return the client's value while SQLite has the marker.
 /// </para>
 /// </summary>
-internal sealed unsafe class CounterFunctions(Connection connection) : IDisposable
+internal sealed unsafe class CounterFunctions(Connection connection)
 {
     /// <summary>No row can have this rowid (<see cref="Connection.ReservedRowidUsed"/>).</summary>
     private const long RowidMarker = long.MaxValue;
@@ -23,7 +23,7 @@ internal sealed unsafe class CounterFunctions(Connection connection) : IDisposab
     /// </summary>
     private const long ChangesMarkerMax = 251;
 
-    private readonly InternalStatement _setChanges = connection.CreateInternal(
+    private readonly InternalStatement _setChanges = connection.KeepInternal(
         "WITH RECURSIVE n(i) AS (SELECT 1 WHERE ?1 > 0 UNION ALL SELECT i + 1 FROM n WHERE i < ?1) "
             + "INSERT INTO _distdb_state SELECT s.* FROM _distdb_state AS s, n WHERE true ON CONFLICT (id) DO UPDATE SET pin = pin"
     );
@@ -105,8 +105,6 @@ internal sealed unsafe class CounterFunctions(Connection connection) : IDisposab
             InsertedRowid = connection.LastInsertId;
         }
     }
-
-    public void Dispose() => _setChanges.Dispose();
 
     private long? LastInsertRowid() =>
         Values is not null && (_before is null || connection.LastInsertId == RowidMarker)

@@ -428,7 +428,6 @@ public sealed class IdempotencyTests : IDisposable
 
         public void Dispose()
         {
-            Inner.Dispose();
             _connection.Dispose();
             _folder.Delete(recursive: true);
         }
