@@ -532,15 +532,6 @@ internal sealed unsafe class Connection : IDisposable
     /// <inheritdoc cref="ConnectionErrors.InternalFailed"/>
     public StorageFailedException InternalFailed(int code) => Errors.InternalFailed(code, () => InternalSchema.FindFault(this));
 
-    /// <summary>
-    /// Corrects the text of an object in the schema. Call <see cref="ForgetSchema"/> afterwards, so that it takes effect.
-    /// </summary>
-    /// <param name="rowid">Its row in <c>sqlite_master</c>.</param>
-    /// <param name="sql">The statement that creates it.</param>
-    /// <exception cref="StorageFailedException">The storage failed.</exception>
-    public void CorrectSchema(long rowid, string sql) =>
-        EditSchema("UPDATE main.sqlite_master SET sql = ?2 WHERE rowid = ?1", update => update.Bind(1, rowid).Bind(2, sql));
-
     /// <summary>Runs a statement that writes to a schema table. Call <see cref="ForgetSchema"/> afterwards.</summary>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public void EditSchema(string sql, Action<InternalStatement>? bind = null)

@@ -87,6 +87,16 @@ internal sealed unsafe class InternalStatement(Connection connection, string sql
         return failed is null ? false : throw failed;
     }
 
+    /// <summary>Runs a query that has a row, and returns the integer in its first column. The statement can then be used again.</summary>
+    /// <exception cref="StorageFailedException">It failed.</exception>
+    public long ReadInteger()
+    {
+        _ = Step();
+        var value = Integer(0);
+        Reset();
+        return value;
+    }
+
     public void Reset() => _ = _sqlite.sqlite3_reset(_handle);
 
     /// <summary>SQLite's own value (sqlite3_value); valid until the next step.</summary>

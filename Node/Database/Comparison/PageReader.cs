@@ -70,8 +70,7 @@ internal sealed unsafe class PageReader : IDisposable
     private long Ask(string pragma)
     {
         using var statement = _source.CreateInternal(pragma);
-        _ = statement.Step();
-        return statement.Integer(0);
+        return statement.ReadInteger();
     }
 
     private void Check(int code)

@@ -142,8 +142,7 @@ internal sealed class DatabaseReader : IDisposable
     {
         _connection.RunInternal("BEGIN");
         using var read = _connection.CreateInternal("SELECT applied_index FROM _distdb_state");
-        _ = read.Step();
-        return read.Integer(0);
+        return read.ReadInteger();
     }
 
     /// <summary>Counts a large schema as memory of queries until the connection is closed. False if that memory is used up.</summary>

@@ -29,9 +29,10 @@ internal sealed class FileCompactor(Connection connection, WriterTransaction tra
     /// <summary>Whether free pages should be released. On a nearly full disk, the percentage of free pages does not matter.</summary>
     public bool IsDue()
     {
-        var free = Read(_countFree);
+        var free = _countFree.ReadInteger();
         var percentMax = connection.Disk.Room.BytesFor(DiskUse.Temporary) > 0 ? freePercentMax : 0;
-        _isRunning = free > 0 && (_isRunning || (free >= connection.Disk.Scale(FreePagesMin) && free * 100 > Read(_countAll) * percentMax));
+        _isRunning =
+            free > 0 && (_isRunning || (free >= connection.Disk.Scale(FreePagesMin) && free * 100 > _countAll.ReadInteger() * percentMax));
         return _isRunning;
     }
 
@@ -47,7 +48,7 @@ internal sealed class FileCompactor(Connection connection, WriterTransaction tra
         {
             try
             {
-                while (releasesLeft-- > 0 && Read(_countFree) > 0 && connection.Runtime.Time.GetElapsedTime(started) < _stepMax)
+                while (releasesLeft-- > 0 && _countFree.ReadInteger() > 0 && connection.Runtime.Time.GetElapsedTime(started) < _stepMax)
                 {
                     _release.Run();
                 }
@@ -63,13 +64,5 @@ internal sealed class FileCompactor(Connection connection, WriterTransaction tra
 
         transaction.Begin();
         return fits;
-    }
-
-    private static long Read(InternalStatement statement)
-    {
-        _ = statement.Step();
-        var value = statement.Integer(0);
-        statement.Reset();
-        return value;
     }
 }

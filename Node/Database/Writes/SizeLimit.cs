@@ -58,7 +58,7 @@ internal sealed class SizeLimit(Connection connection, long bytesMax)
     {
         if (bytesMax > 0)
         {
-            connection.Meter.DatabaseBytesMax = connection.Meter.CommittedBytes + Read(_internalBytes) + (2 * bytesMax);
+            connection.Meter.DatabaseBytesMax = connection.Meter.CommittedBytes + _internalBytes.ReadInteger() + (2 * bytesMax);
         }
     }
 
@@ -94,13 +94,5 @@ internal sealed class SizeLimit(Connection connection, long bytesMax)
             );
     }
 
-    private static long Read(InternalStatement statement)
-    {
-        _ = statement.Step();
-        var value = statement.Integer(0);
-        statement.Reset();
-        return value;
-    }
-
-    private long Measure() => ((Read(_pages) - Read(_freePages)) * Read(_pageBytes)) - Read(_internalBytes);
+    private long Measure() => ((_pages.ReadInteger() - _freePages.ReadInteger()) * _pageBytes.ReadInteger()) - _internalBytes.ReadInteger();
 }

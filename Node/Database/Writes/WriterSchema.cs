@@ -74,8 +74,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     public long ReadVersion(StatementKind kind = StatementKind.Schema)
     {
         using var read = connection.CreateInternal($"PRAGMA {(kind == StatementKind.TemporarySchema ? "temp" : "main")}.schema_version");
-        _ = read.Step();
-        return read.Integer(0);
+        return read.ReadInteger();
     }
 
     /// <summary>Notes that the current write is about to execute a schema statement.</summary>

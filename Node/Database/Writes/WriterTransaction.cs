@@ -48,9 +48,7 @@ internal sealed class WriterTransaction(Connection connection, WriteAheadLog wal
         _totalChanges = connection.TotalChanges;
 
         // The data version changes whenever another connection commits.
-        _ = _readDataVersion.Step();
-        var version = _readDataVersion.Integer(0);
-        _readDataVersion.Reset();
+        var version = _readDataVersion.ReadInteger();
         if (_dataVersion is { } known && known != version)
         {
             throw new DatabaseTamperedException(

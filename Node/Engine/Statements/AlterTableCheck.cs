@@ -184,7 +184,9 @@ internal sealed class AlterTableCheck
 
             if (expected != current.Sql)
             {
-                _connection.CorrectSchema(current.Rowid, expected);
+                _connection.EditSchema("UPDATE main.sqlite_master SET sql = ?2 WHERE rowid = ?1", update =>
+                    update.Bind(1, current.Rowid).Bind(2, expected)
+                );
                 isCorrected = true;
             }
         }
