@@ -30,17 +30,8 @@ internal sealed class DatabaseRegistry(Connection connection)
     );
 
     /// <summary>All databases, sorted by name.</summary>
-    public IReadOnlyList<RegisteredDatabase> Read()
-    {
-        List<RegisteredDatabase> databases = [];
-        while (_read.Step())
-        {
-            databases.Add(new(_read.Text(0), _read.Integer(1) != 0, _read.Integer(2) != 0, _read.Integer(3)));
-        }
-
-        _read.Reset();
-        return databases;
-    }
+    public IReadOnlyList<RegisteredDatabase> Read() =>
+        _read.ReadAll(row => new RegisteredDatabase(row.Text(0), row.Integer(1) != 0, row.Integer(2) != 0, row.Integer(3)));
 
     /// <summary>Whether a database exists.</summary>
     public bool Contains(string name)

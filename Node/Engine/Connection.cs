@@ -429,13 +429,7 @@ internal sealed unsafe class Connection : IDisposable
             query.Bind(i + 1, parameters[i]);
         }
 
-        List<string> texts = [];
-        while (query.Step())
-        {
-            texts.Add(query.Text(0));
-        }
-
-        return texts;
+        return query.ReadAll(row => row.Text(0));
     }
 
     /// <summary>Runs internal statements that can fail because of the user's schema or data. If one fails, all are undone.</summary>

@@ -97,6 +97,19 @@ internal sealed unsafe class InternalStatement(Connection connection, string sql
         return value;
     }
 
+    /// <summary>Runs it to the end, and returns a value for each row.</summary>
+    /// <exception cref="StorageFailedException">It failed.</exception>
+    public List<T> ReadAll<T>(Func<InternalStatement, T> read)
+    {
+        List<T> values = [];
+        while (Step())
+        {
+            values.Add(read(this));
+        }
+
+        return values;
+    }
+
     public void Reset() => _ = _sqlite.sqlite3_reset(_handle);
 
     /// <summary>SQLite's own value (sqlite3_value); valid until the next step.</summary>

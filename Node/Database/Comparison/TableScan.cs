@@ -26,15 +26,8 @@ internal sealed record TableScan(string Name, IReadOnlyList<string> Columns, str
                 $"FROM main.sqlite_master WHERE {SchemaListing.IsOfUser("tbl_name")} ORDER BY type, name"
             ),
         ];
-        List<(string Name, bool HasRowid)> tables = [];
-        using (var list = connection.CreateInternal($"{StoredTables.All} ORDER BY name"))
-        {
-            while (list.Step())
-            {
-                tables.Add((list.Text(0), list.Integer(1) == 0));
-            }
-        }
-
+        using var list = connection.CreateInternal($"{StoredTables.All} ORDER BY name");
+        var tables = list.ReadAll(row => (Name: row.Text(0), HasRowid: row.Integer(1) == 0));
         tables.RemoveAll(t => t.Name == MembershipTable);
         scans.AddRange(tables.Select(t => t.Name == StateTable ? State() : Of(connection, t.Name, t.HasRowid)));
         return scans;

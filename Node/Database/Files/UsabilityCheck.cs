@@ -89,16 +89,8 @@ internal sealed partial class UsabilityCheck(Connection connection)
 
     private IEnumerable<string> CheckColumns(SchemaObject table)
     {
-        List<(string Name, string Type, string Default)> columns = [];
-        using (var list = connection.CreateInternal("SELECT name, type, ifnull(dflt_value, '') FROM temp.pragma_table_info(?1)"))
-        {
-            list.Bind(1, table.Name);
-            while (list.Step())
-            {
-                columns.Add((list.Text(0), list.Text(1), list.Text(2)));
-            }
-        }
-
+        using var list = connection.CreateInternal("SELECT name, type, ifnull(dflt_value, '') FROM temp.pragma_table_info(?1)");
+        var columns = list.Bind(1, table.Name).ReadAll(row => (row.Text(0), row.Text(1), row.Text(2)));
         foreach (var (name, type, expression) in columns)
         {
             var (column, quoted) = ($"column {SqlName.Quote(name)} of the table {SqlName.Quote(table.Name)}", SqlName.Quote(name));

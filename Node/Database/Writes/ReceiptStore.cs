@@ -78,15 +78,6 @@ internal sealed class ReceiptStore(Connection connection)
         return state;
     }
 
-    private List<Receipt> List(byte[] outbox, long first, long last)
-    {
-        List<Receipt> receipts = [];
-        _list.Bind(1, outbox).Bind(2, first).Bind(3, last);
-        while (_list.Step())
-        {
-            receipts.Add(new(_list.Integer(0), _list.Integer(1), _list.Integer(2)));
-        }
-
-        return receipts;
-    }
+    private List<Receipt> List(byte[] outbox, long first, long last) =>
+        _list.Bind(1, outbox).Bind(2, first).Bind(3, last).ReadAll(row => new Receipt(row.Integer(0), row.Integer(1), row.Integer(2)));
 }

@@ -46,13 +46,7 @@ internal sealed class SavedQueryTable(Connection connection)
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public void Read()
     {
-        List<SavedQuery> queries = [];
-        while (_read.Step())
-        {
-            queries.Add(new(_read.Text(0), _read.Text(1), _read.Text(2)));
-        }
-
-        Committed = queries;
+        Committed = _read.ReadAll(row => new SavedQuery(row.Text(0), row.Text(1), row.Text(2)));
         _isTouched = false;
     }
 

@@ -132,19 +132,13 @@ internal sealed class StagedRows(Connection connection, WriterSchema schema, Sta
 
     private List<long> FindPieces(ImportPart part)
     {
-        List<long> rowids = [];
-        if (part.Number > 0 && Exists(connection))
+        if (part.Number <= 0 || !Exists(connection))
         {
-            using var find = connection.CreateInternal(
-                $"SELECT min(rowid) FROM {Table} WHERE attempt = ?1 GROUP BY number ORDER BY number"
-            );
-            for (find.Bind(1, part.Attempt.ToByteArray()); find.Step(); )
-            {
-                rowids.Add(find.Integer(0));
-            }
+            return [];
         }
 
-        return rowids;
+        using var find = connection.CreateInternal($"SELECT min(rowid) FROM {Table} WHERE attempt = ?1 GROUP BY number ORDER BY number");
+        return find.Bind(1, part.Attempt.ToByteArray()).ReadAll(row => row.Integer(0));
     }
 
     /// <summary>Deletes a piece before its rows are inserted, so that they reuse its pages.</summary>

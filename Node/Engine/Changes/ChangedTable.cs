@@ -56,18 +56,8 @@ internal sealed class ChangedTable
     /// <exception cref="StorageFailedException">The schema cannot be read.</exception>
     public static List<ChangedTable> LoadAll(Connection connection)
     {
-        List<(string Name, bool HasRowid)> names = [];
-        using (var list = connection.CreateInternal($"{StoredTables.All} AND name NOT IN ({StoredTables.UndeclaredShadows})"))
-        {
-            while (list.Step())
-            {
-                if (list.Text(0) is var name && !IsInternal(name))
-                {
-                    names.Add((name, list.Integer(1) == 0));
-                }
-            }
-        }
-
+        using var list = connection.CreateInternal($"{StoredTables.All} AND name NOT IN ({StoredTables.UndeclaredShadows})");
+        var names = list.ReadAll(row => (Name: row.Text(0), HasRowid: row.Integer(1) == 0)).FindAll(table => !IsInternal(table.Name));
         var virtualTables = connection.ReadTexts("SELECT name || '_' FROM main.sqlite_master WHERE type = 'table' AND rootpage = 0");
         names.RemoveAll(t =>
             virtualTables.Exists(v => t.Name.StartsWith(v, StringComparison.OrdinalIgnoreCase)) && StoredTables.IsShadow(connection, t.Name)
@@ -81,14 +71,17 @@ internal sealed class ChangedTable
 
     private static ChangedTable Load(Connection connection, string name, bool hasRowid, InternalStatement list, InternalStatement keyIndex)
     {
-        List<(string Name, string Type, int KeyPosition, bool IsStored, string Default)> all = [];
-        list.Bind(1, name);
-        while (list.Step())
-        {
-            // 2 is a virtual generated column.
-            all.Add((list.Text(0), list.Text(1), (int)list.Integer(2), list.Integer(3) != 2, list.Text(4)));
-        }
-
+        // 2 is a virtual generated column.
+        var all = list.Bind(1, name)
+            .ReadAll(row =>
+                (
+                    Name: row.Text(0),
+                    Type: row.Text(1),
+                    KeyPosition: (int)row.Integer(2),
+                    IsStored: row.Integer(3) != 2,
+                    Default: row.Text(4)
+                )
+            );
         var hasKeyIndex = keyIndex.Bind(1, name).Step();
         keyIndex.Reset();
         var keyCount = all.Count(c => c.KeyPosition > 0);

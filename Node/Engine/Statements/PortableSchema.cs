@@ -30,13 +30,7 @@ internal static class PortableSchema
         using var find = connection.CreateInternal(
             "SELECT type, tbl_name, sql FROM main.sqlite_master WHERE name = ?1 COLLATE NOCASE AND sql IS NOT NULL"
         );
-        find.Bind(1, name);
-        List<(string Type, string Table, string Sql)> definitions = [];
-        while (find.Step())
-        {
-            definitions.Add((find.Text(0), find.Text(1), find.Text(2)));
-        }
-
+        var definitions = find.Bind(1, name).ReadAll(row => (Type: row.Text(0), Table: row.Text(1), Sql: row.Text(2)));
         return
             definitions.Select(d => Find(new(connection), d.Type, d.Table, d.Sql)).FirstOrDefault(reason => reason is not null) is { } found
             ? new(FailureCode.Forbidden, found)

@@ -17,12 +17,6 @@ internal sealed record SchemaObject(long Rowid, string Type, string Name, string
             "SELECT rowid, type, name, tbl_name, sql FROM main.sqlite_master WHERE sql IS NOT NULL AND "
                 + SchemaListing.IsOfUser("tbl_name")
         );
-        List<SchemaObject> objects = [];
-        while (list.Step())
-        {
-            objects.Add(new(list.Integer(0), list.Text(1), list.Text(2), list.Text(3), list.Text(4)));
-        }
-
-        return objects;
+        return list.ReadAll(row => new SchemaObject(row.Integer(0), row.Text(1), row.Text(2), row.Text(3), row.Text(4)));
     }
 }

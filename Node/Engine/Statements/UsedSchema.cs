@@ -173,19 +173,20 @@ internal sealed class UsedSchema
     /// <summary>Empty for a view or a virtual table, because listing its columns would open virtual tables on the leader only.</summary>
     private List<Column> ReadColumns(string table)
     {
-        List<Column> columns = [];
         if (!_definitions[table].Sql.StartsWith("CREATE TABLE", StringComparison.OrdinalIgnoreCase))
         {
-            return columns;
+            return [];
         }
 
         using var rows = _connection.CreateInternal("SELECT cid, name, type, pk, hidden FROM temp.pragma_table_xinfo(?1, 'main')");
-        for (rows.Bind(1, table); rows.Step(); )
-        {
-            columns.Add(new(rows.Integer(0), rows.Text(1), rows.Text(2), IsKey: rows.Integer(3) != 0, IsGenerated: rows.Integer(4) != 0));
-        }
-
-        return columns;
+        return rows.Bind(1, table)
+            .ReadAll(row => new Column(
+                row.Integer(0),
+                row.Text(1),
+                row.Text(2),
+                IsKey: row.Integer(3) != 0,
+                IsGenerated: row.Integer(4) != 0
+            ));
     }
 
     private unsafe string ReadCollation(string table, string column)
