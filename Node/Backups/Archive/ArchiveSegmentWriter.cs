@@ -136,23 +136,20 @@ internal sealed class ArchiveSegmentWriter : IDisposable
     /// <exception cref="IOException">The file cannot be synced or renamed.</exception>
     public LogIndex Close(Timeline timeline)
     {
-        using (var insert = _connection.CreateCommand())
-        {
-            insert.CommandText =
-                "INSERT INTO piece VALUES ($format, $timeline, $node, $first, $last, $firstTime, $lastTime, $sqlite, $branch, $previous)";
-            insert.Parameters.AddWithValue("$format", Format);
-            insert.Parameters.AddWithValue("$timeline", timeline.Id.ToString());
-            insert.Parameters.AddWithValue("$node", _node.Value);
-            insert.Parameters.AddWithValue("$first", _first!.Value.Value);
-            insert.Parameters.AddWithValue("$last", _last.Value);
-            insert.Parameters.AddWithValue("$firstTime", _firstTimeMs ?? (object)DBNull.Value);
-            insert.Parameters.AddWithValue("$lastTime", _lastTimeMs ?? (object)DBNull.Value);
-            insert.Parameters.AddWithValue("$sqlite", _sqlite);
-            insert.Parameters.AddWithValue("$branch", timeline.Branch?.ToString() ?? (object)DBNull.Value);
-            insert.Parameters.AddWithValue("$previous", _previousWrite ?? (object)DBNull.Value);
-            insert.ExecuteNonQuery();
-        }
-
+        PlainSqlite.Insert(
+            _connection,
+            "piece",
+            Format,
+            timeline.Id.ToString(),
+            _node.Value,
+            _first!.Value.Value,
+            _last.Value,
+            _firstTimeMs,
+            _lastTimeMs,
+            _sqlite,
+            timeline.Branch?.ToString(),
+            _previousWrite
+        );
         PlainSqlite.Run(_connection, "COMMIT");
         Dispose();
         if (_keys is not null)

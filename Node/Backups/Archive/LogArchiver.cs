@@ -1,3 +1,4 @@
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Machine.Disk;
 using DistDb.Node.Machine.Platform;
@@ -25,8 +26,6 @@ internal sealed class LogArchiver(
     TimeProvider time
 ) : IDisposable
 {
-    private const int BytesAtOnce = 1 << 20;
-
     /// <summary>Delay before the next attempt after a failure.</summary>
     private static readonly TimeSpan _retryInterval = TimeSpan.FromSeconds(10);
 
@@ -178,7 +177,7 @@ internal sealed class LogArchiver(
             IReadOnlyList<Entry> entries;
             try
             {
-                entries = log.Read(_next, last, BytesAtOnce);
+                entries = log.Read(_next, last, LogEntries.BytesAtOnce);
             }
             catch (Exception e) when (e is ArgumentOutOfRangeException or Storage.RaftStorageException && log.BaseIndex >= _next)
             {

@@ -138,26 +138,19 @@ internal static class BackupFile
     private static void Store(SqliteConnection connection, BackupDescription description)
     {
         PlainSqlite.Run(connection, Create);
-        using var insert = connection.CreateCommand();
-        (string Name, object? Value)[] columns =
-        [
-            ("$database", description.Database),
-            ("$index", description.Index),
-            ("$time", description.TimeMs),
-            ("$timeline", description.TimelineId?.ToByteArray()),
-            ("$foreignKeys", description.ForeignKeys ? 1 : 0),
-            ("$sqlite", description.SqliteVersion),
-            ("$branch", description.Branch?.ToString()),
-            ("$origin", description.Origin?.ToString()),
-            ("$lastWrite", description.LastWrite),
-        ];
-        insert.CommandText = $"INSERT INTO {Table} VALUES ({string.Join(", ", columns.Select(column => column.Name))})";
-        foreach (var (name, value) in columns)
-        {
-            insert.Parameters.AddWithValue(name, value ?? DBNull.Value);
-        }
-
-        insert.ExecuteNonQuery();
+        PlainSqlite.Insert(
+            connection,
+            Table,
+            description.Database,
+            description.Index,
+            description.TimeMs,
+            description.TimelineId?.ToByteArray(),
+            description.ForeignKeys ? 1 : 0,
+            description.SqliteVersion,
+            description.Branch?.ToString(),
+            description.Origin?.ToString(),
+            description.LastWrite
+        );
     }
 }
 

@@ -364,14 +364,12 @@ internal static class DatabaseFile
         }
         catch (SqliteException e)
         {
-            const int Error = 1;
-            const int CannotOpen = 14;
             throw new StorageFailedException(
-                e.SqliteErrorCode == CannotOpen
+                e.SqliteErrorCode == SqliteErrors.CannotOpen
                     ? $"The file {path} cannot be opened. Nothing was changed; check that it exists, and that the node's user may read "
                         + "and write it and its directory."
                     : $"The file {path} is not a DistDb database: {e.Message} Nothing was changed.",
-                e.SqliteErrorCode == Error ? SqliteErrors.NotADatabase : e.SqliteExtendedErrorCode,
+                e.SqliteErrorCode == SqliteErrors.Error ? SqliteErrors.NotADatabase : e.SqliteExtendedErrorCode,
                 e.Message
             )
             {

@@ -695,21 +695,19 @@ internal sealed class ImportedFile
     /// <summary>All user-defined objects, each after those that it depends on.</summary>
     private static List<Definition> Schema(SqliteConnection connection)
     {
-        using var command = connection.CreateCommand();
-        command.CommandText = """
+        const string Query = """
             SELECT type, name, sql, rootpage = 0 FROM sqlite_master WHERE sql IS NOT NULL AND name NOT LIKE 'sqlite\_%' ESCAPE '\'
             ORDER BY CASE type WHEN 'table' THEN 0 WHEN 'index' THEN 1 WHEN 'view' THEN 2 ELSE 3 END, rowid
             """;
-        using var rows = command.ExecuteReader();
-        List<Definition> schema = [];
-        while (rows.Read())
-        {
-            schema.Add(
-                new(rows.GetString(0), rows.GetString(1), rows.GetString(2), IsVirtual: rows.GetString(0) == "table" && rows.GetBoolean(3))
-            );
-        }
-
-        return schema;
+        return
+        [
+            .. PlainSqlite.Read(connection, Query, row => new Definition(
+                row.GetString(0),
+                row.GetString(1),
+                row.GetString(2),
+                IsVirtual: row.GetString(0) == "table" && row.GetBoolean(3)
+            )),
+        ];
     }
 
     private static IEnumerable<string> NamesOf(SqliteConnection connection) => Schema(connection).Select(o => o.Name);

@@ -38,10 +38,7 @@ internal sealed record MoveFile(BackupDescription Backup, Arrival Arrival, IRead
         KeyTable.Change(path, connection =>
         {
             PlainSqlite.Run(connection, $"CREATE TABLE {Table}(content BLOB NOT NULL)");
-            using var insert = connection.CreateCommand();
-            insert.CommandText = $"INSERT INTO {Table} VALUES ($content)";
-            insert.Parameters.AddWithValue("$content", writer.ToArray());
-            insert.ExecuteNonQuery();
+            PlainSqlite.Insert(connection, Table, writer.ToArray());
         });
     }
 

@@ -92,6 +92,17 @@ internal static class PlainSqlite
         }
     }
 
+    /// <summary>Inserts one row.</summary>
+    /// <param name="values">The values of all columns, in their order.</param>
+    public static void Insert(SqliteConnection connection, string table, params object?[] values)
+    {
+        using var insert = connection.CreateCommand();
+        SqliteParameter[] parameters = [.. values.Select((value, i) => new SqliteParameter($"$v{i}", value ?? DBNull.Value))];
+        insert.Parameters.AddRange(parameters);
+        insert.CommandText = $"INSERT INTO {table} VALUES ({string.Join(", ", parameters.Select(one => one.ParameterName))})";
+        insert.ExecuteNonQuery();
+    }
+
     /// <summary>Returns the first column of a query's rows, without a time limit.</summary>
     public static List<string> Texts(SqliteConnection connection, string sql) => [.. Read(connection, sql, row => row.GetString(0))];
 

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Text;
+using DistDb.Node.Engine.Statements;
 
 namespace DistDb.Node.Engine.Native;
 
@@ -11,9 +12,6 @@ internal static unsafe class QueryTable
 
     /// <summary>SQLITE_CONSTRAINT, with which <c>xBestIndex</c> rejects a plan.</summary>
     public const int UnusablePlan = 19;
-
-    /// <summary>SQLITE_NOMEM.</summary>
-    private const int NoMemory = 7;
 
     /// <summary>Creates a module. SQLite uses it until the process ends.</summary>
     public static Sqlite3.Module* CreateModule(
@@ -67,7 +65,7 @@ internal static unsafe class QueryTable
         var table = Allocate<Sqlite3.VirtualTable>(sqlite);
         if (table == null)
         {
-            return NoMemory;
+            return SqliteErrors.NoMemory;
         }
 
         table->Database = database;
@@ -117,7 +115,7 @@ internal static unsafe class QueryTable
     private static int Open(Sqlite3.VirtualTable* table, Sqlite3.Cursor** result)
     {
         *result = Allocate<Sqlite3.Cursor>(SqliteOf(table));
-        return *result == null ? NoMemory : Sqlite3.Ok;
+        return *result == null ? SqliteErrors.NoMemory : Sqlite3.Ok;
     }
 
     [UnmanagedCallersOnly]

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.RegularExpressions;
+using DistDb.Node.Engine.Statements;
 
 namespace DistDb.Node.Engine.Native;
 
@@ -16,9 +17,6 @@ internal static unsafe class RegexpFunction
 
     /// <summary>Maximum number of different characters in a pattern, which determines the size of its matcher.</summary>
     private const int CharacterCountMax = 128;
-
-    /// <summary>SQLITE_INTERRUPT.</summary>
-    private const int Interrupt = 9;
 
     private const RegexOptions Options = RegexOptions.NonBacktracking | RegexOptions.CultureInvariant;
 
@@ -58,7 +56,7 @@ internal static unsafe class RegexpFunction
             // SQLite checks the limit only every thousand instructions, which can be a hundred texts.
             if (limit.IsReached)
             {
-                sqlite.sqlite3_result_error_code(context, Interrupt);
+                sqlite.sqlite3_result_error_code(context, SqliteErrors.Interrupt);
                 return;
             }
 
@@ -79,7 +77,7 @@ internal static unsafe class RegexpFunction
         }
         catch (RegexMatchTimeoutException)
         {
-            sqlite.sqlite3_result_error_code(context, Interrupt);
+            sqlite.sqlite3_result_error_code(context, SqliteErrors.Interrupt);
         }
     }
 
