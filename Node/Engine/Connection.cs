@@ -419,6 +419,13 @@ internal sealed unsafe class Connection : IDisposable
         return failure;
     }
 
+    /// <inheritdoc cref="InternalStatement.ReadInteger"/>
+    public long ReadInteger(string sql)
+    {
+        using var query = CreateInternal(sql);
+        return query.ReadInteger();
+    }
+
     /// <summary>Runs an internal query once, and returns its first column.</summary>
     /// <exception cref="StorageFailedException">It failed.</exception>
     public List<string> ReadTexts(string sql, params ReadOnlySpan<string> parameters)

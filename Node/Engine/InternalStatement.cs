@@ -87,7 +87,7 @@ internal sealed unsafe class InternalStatement(Connection connection, string sql
         return failed is null ? false : throw failed;
     }
 
-    /// <summary>Runs a query that has a row, and returns the integer in its first column. The statement can then be used again.</summary>
+    /// <summary>Runs a query that has a row, and returns the integer in its first column.</summary>
     /// <exception cref="StorageFailedException">It failed.</exception>
     public long ReadInteger()
     {

@@ -23,8 +23,8 @@ internal sealed unsafe class PageReader : IDisposable
     public PageReader(Connection source, int pieceBytes)
     {
         _source = source;
-        var pageBytes = Ask("PRAGMA page_size");
-        (ByteCount, _pagesAtOnce) = (pageBytes * Ask("PRAGMA page_count"), (int)Math.Max(1, pieceBytes / pageBytes));
+        var pageBytes = _source.ReadInteger("PRAGMA page_size");
+        (ByteCount, _pagesAtOnce) = (pageBytes * _source.ReadInteger("PRAGMA page_count"), (int)Math.Max(1, pieceBytes / pageBytes));
     }
 
     /// <summary>The size of the file, in bytes.</summary>
@@ -65,12 +65,6 @@ internal sealed unsafe class PageReader : IDisposable
         _ = Sqlite.sqlite3_backup_finish(_backup);
         _ = Sqlite.sqlite3_close_v2(_target);
         (_backup, _target) = (0, 0);
-    }
-
-    private long Ask(string pragma)
-    {
-        using var statement = _source.CreateInternal(pragma);
-        return statement.ReadInteger();
     }
 
     private void Check(int code)

@@ -141,8 +141,7 @@ internal sealed class DatabaseReader : IDisposable
     public long BeginTransaction()
     {
         _connection.RunInternal("BEGIN");
-        using var read = _connection.CreateInternal("SELECT applied_index FROM _distdb_state");
-        return read.ReadInteger();
+        return _connection.ReadInteger("SELECT applied_index FROM _distdb_state");
     }
 
     /// <summary>Counts a large schema as memory of queries until the connection is closed. False if that memory is used up.</summary>

@@ -71,11 +71,8 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     }
 
     /// <summary>Reads SQLite's version counter for the schema, main or temporary, that a statement of this kind changes.</summary>
-    public long ReadVersion(StatementKind kind = StatementKind.Schema)
-    {
-        using var read = connection.CreateInternal($"PRAGMA {(kind == StatementKind.TemporarySchema ? "temp" : "main")}.schema_version");
-        return read.ReadInteger();
-    }
+    public long ReadVersion(StatementKind kind = StatementKind.Schema) =>
+        connection.ReadInteger($"PRAGMA {(kind == StatementKind.TemporarySchema ? "temp" : "main")}.schema_version");
 
     /// <summary>Notes that the current write is about to execute a schema statement.</summary>
     public void OnChanging(bool isAnalyze = false)
