@@ -38,9 +38,6 @@ internal sealed class BackupWriter
     /// <summary>The log entry that all backups correspond to.</summary>
     public long Index => Databases[0].Index;
 
-    /// <summary>The size of all files.</summary>
-    public long Bytes => Databases.Sum(d => new FileInfo(DatabaseFile.PathIn(_folder, d.Database)).Length);
-
     /// <summary>Creates backups of all of a node's databases, except the query history, which is specific to its cluster.</summary>
     /// <param name="isStrong">Whether they must have all acknowledged writes, which needs a majority.</param>
     /// <param name="folder">An existing directory for the files. They are needed until the archive is written.</param>

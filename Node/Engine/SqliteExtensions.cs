@@ -109,31 +109,22 @@ internal sealed class SqliteExtensions
 
     private static string DigestOf(string file) => Convert.ToHexStringLower(SHA256.HashData(File.ReadAllBytes(file)).AsSpan(0, 8));
 
-    private static HashSet<(string Name, int Arguments, long Flags)> ReadFunctions(SqliteConnection connection)
+    private static HashSet<(string Name, int Arguments, long Flags)> ReadFunctions(SqliteConnection connection) =>
+        Read(connection, "SELECT name, narg, flags FROM pragma_function_list", row => (row.GetString(0), row.GetInt32(1), row.GetInt64(2)));
+
+    private static HashSet<string> ReadModules(SqliteConnection connection) =>
+        Read(connection, "SELECT name FROM pragma_module_list WHERE name NOT LIKE 'pragma_%'", row => row.GetString(0));
+
+    private static HashSet<T> Read<T>(SqliteConnection connection, string sql, Func<SqliteDataReader, T> read)
     {
-        using var command = connection.CreateCommand();
-        command.CommandText = "SELECT name, narg, flags FROM pragma_function_list";
+        using var command = new SqliteCommand(sql, connection);
         using var rows = command.ExecuteReader();
-        HashSet<(string, int, long)> functions = [];
+        HashSet<T> values = [];
         while (rows.Read())
         {
-            functions.Add((rows.GetString(0), rows.GetInt32(1), rows.GetInt64(2)));
+            values.Add(read(rows));
         }
 
-        return functions;
-    }
-
-    private static HashSet<string> ReadModules(SqliteConnection connection)
-    {
-        using var command = connection.CreateCommand();
-        command.CommandText = "SELECT name FROM pragma_module_list WHERE name NOT LIKE 'pragma_%'";
-        using var rows = command.ExecuteReader();
-        HashSet<string> modules = [];
-        while (rows.Read())
-        {
-            modules.Add(rows.GetString(0));
-        }
-
-        return modules;
+        return values;
     }
 }

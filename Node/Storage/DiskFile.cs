@@ -19,9 +19,6 @@ internal class DiskFile(string path) : IDisposable
     /// <summary>The account of its disk.</summary>
     public DiskAccount Disk { get; } = DiskAccount.Of(path);
 
-    /// <summary>The size in bytes.</summary>
-    public long Length => RandomAccess.GetLength(_handle);
-
     /// <summary>Fills the buffer; false if the file ends first.</summary>
     public virtual bool TryRead(long offset, Span<byte> buffer)
     {

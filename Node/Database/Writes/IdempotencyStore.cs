@@ -290,10 +290,8 @@ internal sealed class IdempotencyStore(
     /// <summary>Forgets all results, which can contain a value that an operator is erasing. The keys stay.</summary>
     public void ForgetAllResults()
     {
-        using var forget = connection.CreateInternal($"UPDATE _distdb_requests SET results = {NoResults} WHERE length(results) > 0");
-        using var recount = connection.CreateInternal(Recount);
-        forget.Run();
-        recount.Run();
+        connection.RunInternal($"UPDATE _distdb_requests SET results = {NoResults} WHERE length(results) > 0");
+        connection.RunInternal(Recount);
     }
 
     /// <summary>Changes the index with which the open entry has stored its keys.</summary>

@@ -27,8 +27,8 @@ internal static unsafe class CountedVfs
     /// <summary>SQLITE_IOERR_DATA, the result of a read whose page has a wrong checksum.</summary>
     public const int WrongChecksum = 10 | (32 << 8);
 
+    public const int ShortRead = 10 | (2 << 8);
     private const int Full = 13;
-    private const int ShortRead = 10 | (2 << 8);
     private const int WriteError = 10 | (3 << 8);
     private const int CannotOpen = 14;
     private const int CannotOpenIndex = 10 | (18 << 8);
@@ -72,8 +72,8 @@ internal static unsafe class CountedVfs
         code is Full or CannotOpen or CannotOpenIndex or CannotEnlargeIndex ? DiskScope.TakeRefusal() : null;
 
     /// <summary>
-    /// The sqlite3_file of a connection's database, which is valid until the connection is closed. The connection must use a VFS of this
-    /// class.
+    /// The sqlite3_file of a connection's database, which is valid until the connection is closed. The other members of this class accept
+    /// it only if the connection uses one of this class's VFSs.
     /// </summary>
     public static nint FileOf(Sqlite3 sqlite, nint connection)
     {

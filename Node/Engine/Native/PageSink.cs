@@ -14,8 +14,6 @@ internal readonly record struct FilePiece(long Offset, ReadOnlyMemory<byte> Byte
 internal sealed unsafe class PageSink
 {
     private const int NotFound = 12;
-    private const int ShortRead = 10 | (2 << 8);
-    private const int FilePointer = 7;
     private const string VfsName = "distdb-sink";
 
     // Never freed, like the libraries.
@@ -35,8 +33,7 @@ internal sealed unsafe class PageSink
         var code = sqlite.Open(VfsName, out connection, Sqlite3.OpenReadWrite | Sqlite3.OpenCreate, VfsName);
         if (code == Sqlite3.Ok)
         {
-            SinkFile* file;
-            _ = sqlite.sqlite3_file_control(connection, null, FilePointer, &file);
+            var file = (SinkFile*)CountedVfs.FileOf(sqlite, connection);
             file->Sink = GCHandle.ToIntPtr(GCHandle.Alloc(this));
         }
 
@@ -117,7 +114,7 @@ internal sealed unsafe class PageSink
     private static int Read(SinkFile* file, void* buffer, int count, long offset)
     {
         NativeMemory.Clear(buffer, (nuint)count);
-        return offset >= (file->Target?._length ?? 0) ? ShortRead : NotFound;
+        return offset >= (file->Target?._length ?? 0) ? CountedVfs.ShortRead : NotFound;
     }
 
     [UnmanagedCallersOnly]

@@ -143,7 +143,7 @@ public sealed class BackupBucketTests : IAsyncLifetime
         var archive = await BackupWriter.OfAsync([new("main", name.Index, 0, null, true)], _folder.FullName, CancellationToken.None);
         var bytes = await target.WriteAsync(
             $"{name}",
-            archive.Bytes,
+            "content".Length,
             stream => archive.WriteToAsync(stream, default),
             CancellationToken.None
         );
