@@ -43,6 +43,14 @@ internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList lis
     /// <summary>Whether the entries of a database are skipped.</summary>
     public bool Skips(string name) => Contains(name) && name != _installing;
 
+    /// <summary>Advances a missing database to an entry, without executing the entry.</summary>
+    public void Skip(string name, EntryContext entry)
+    {
+        time.Note(entry.Index, entry.TimeMs);
+        snapshots.Preserve(name, entry.Index, entry.TimeMs);
+        list.Advance(name, entry.Index);
+    }
+
     /// <summary>
     /// Closes a database, which rolls back its open entry and ends its readers, and moves its file to quarantine. That is on disk when this
     /// returns. Does nothing if it is missing.
@@ -71,6 +79,33 @@ internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList lis
         {
             var reason = $"This node is catching up, and has no current copy of the database \"{name}\" yet.";
             Remove(name, new(reason, null) { IsOutdated = true }, File.Exists(databases.PathOf(name)) ? OutdatedFolder : null);
+        }
+    }
+
+    /// <summary>Prepares <see cref="DatabaseSet.Replace"/>: syncs the current databases, and makes the others missing.</summary>
+    /// <param name="positions">The files of the snapshot, with their last entries.</param>
+    public void KeepCurrent(IReadOnlyDictionary<string, long> positions)
+    {
+        Expect();
+        foreach (
+            var (name, position) in positions.Where(file =>
+                databases.IsOpen && file.Key != DatabaseName.Cluster && File.Exists(databases.PathOf(file.Key))
+            )
+        )
+        {
+            if (!list.Names.Contains(name))
+            {
+                // A crash may have left the file of a new database whose creation the cluster's file does not record.
+                DatabaseFile.Delete(databases.PathOf(name));
+            }
+            else if (list.PositionOf(name) == position)
+            {
+                DatabaseFile.FlushLog(databases.PathOf(name));
+            }
+            else
+            {
+                SetOutdated(name);
+            }
         }
     }
 

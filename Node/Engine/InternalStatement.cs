@@ -76,7 +76,7 @@ internal sealed unsafe class InternalStatement(Connection connection, string sql
     public bool Step()
     {
         var code = _sqlite.Step(Handle);
-        code = connection.TakeWrongChecksum() ? CountedVfs.WrongChecksum : code;
+        code = connection.Errors.TakeWrongChecksum() ? CountedVfs.WrongChecksum : code;
         if (code == Sqlite3.Row)
         {
             return true;
@@ -85,6 +85,29 @@ internal sealed unsafe class InternalStatement(Connection connection, string sql
         var failed = code == Sqlite3.Done ? null : connection.InternalFailed(code);
         Reset();
         return failed is null ? false : throw failed;
+    }
+
+    /// <summary>Runs a query that has a row, and returns the integer in its first column.</summary>
+    /// <exception cref="StorageFailedException">It failed.</exception>
+    public long ReadInteger()
+    {
+        _ = Step();
+        var value = Integer(0);
+        Reset();
+        return value;
+    }
+
+    /// <summary>Runs it to the end, and returns a value for each row.</summary>
+    /// <exception cref="StorageFailedException">It failed.</exception>
+    public List<T> ReadAll<T>(Func<InternalStatement, T> read)
+    {
+        List<T> values = [];
+        while (Step())
+        {
+            values.Add(read(this));
+        }
+
+        return values;
     }
 
     public void Reset() => _ = _sqlite.sqlite3_reset(_handle);

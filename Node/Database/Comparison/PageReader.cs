@@ -23,8 +23,8 @@ internal sealed unsafe class PageReader : IDisposable
     public PageReader(Connection source, int pieceBytes)
     {
         _source = source;
-        var pageBytes = Ask("PRAGMA page_size");
-        (ByteCount, _pagesAtOnce) = (pageBytes * Ask("PRAGMA page_count"), (int)Math.Max(1, pieceBytes / pageBytes));
+        var pageBytes = _source.ReadInteger("PRAGMA page_size");
+        (ByteCount, _pagesAtOnce) = (pageBytes * _source.ReadInteger("PRAGMA page_count"), (int)Math.Max(1, pieceBytes / pageBytes));
     }
 
     /// <summary>The size of the file, in bytes.</summary>
@@ -67,16 +67,9 @@ internal sealed unsafe class PageReader : IDisposable
         (_backup, _target) = (0, 0);
     }
 
-    private long Ask(string pragma)
-    {
-        using var statement = _source.CreateInternal(pragma);
-        _ = statement.Step();
-        return statement.Integer(0);
-    }
-
     private void Check(int code)
     {
-        _source.ThrowIfChecksumWasWrong();
+        _source.Errors.ThrowIfChecksumWasWrong();
         if (code != Sqlite3.Ok)
         {
             throw new StorageFailedException($"The pages of {_source.Path} could not be read (SQLite's code {code}).", code)

@@ -138,35 +138,26 @@ internal static class BackupFile
     private static void Store(SqliteConnection connection, BackupDescription description)
     {
         PlainSqlite.Run(connection, Create);
-        using var insert = connection.CreateCommand();
-        (string Name, object? Value)[] columns =
-        [
-            ("$database", description.Database),
-            ("$index", description.Index),
-            ("$time", description.TimeMs),
-            ("$timeline", description.TimelineId?.ToByteArray()),
-            ("$foreignKeys", description.ForeignKeys ? 1 : 0),
-            ("$sqlite", description.SqliteVersion),
-            ("$branch", description.Branch?.ToString()),
-            ("$origin", description.Origin?.ToString()),
-            ("$lastWrite", description.LastWrite),
-        ];
-        insert.CommandText = $"INSERT INTO {Table} VALUES ({string.Join(", ", columns.Select(column => column.Name))})";
-        foreach (var (name, value) in columns)
-        {
-            insert.Parameters.AddWithValue(name, value ?? DBNull.Value);
-        }
-
-        insert.ExecuteNonQuery();
+        PlainSqlite.Insert(
+            connection,
+            Table,
+            description.Database,
+            description.Index,
+            description.TimeMs,
+            description.TimelineId?.ToByteArray(),
+            description.ForeignKeys ? 1 : 0,
+            description.SqliteVersion,
+            description.Branch?.ToString(),
+            description.Origin?.ToString(),
+            description.LastWrite
+        );
     }
 }
 
 /// <summary>Describes a backup.</summary>
 /// <param name="Index">The last log entry that the copy includes.</param>
 /// <param name="TimeMs">That entry's time, in milliseconds since 1970 UTC.</param>
-/// <param name="TimelineId">
-/// The id of that entry's timeline. DistDb 0.5 stored the cluster's id, which is also the id of its only timeline.
-/// </param>
+/// <param name="TimelineId">The id of that entry's timeline.</param>
 /// <param name="ForeignKeys">Whether the database enforces foreign keys.</param>
 /// <param name="SqliteVersion">The version of SQLite that executed its writes; null if unknown.</param>
 internal sealed record BackupDescription(
@@ -182,7 +173,7 @@ internal sealed record BackupDescription(
     [JsonConverter(typeof(BranchConverter))]
     public Branch? Branch { get; init; }
 
-    /// <summary>The database's lasting identity; null if it is unknown, as in the backups of DistDb 0.5.</summary>
+    /// <summary>The database's lasting identity; null if it is unknown, as in early backups.</summary>
     public DatabaseOrigin? Origin { get; init; }
 
     /// <summary>The checksum of the last write in the log up to <see cref="Index"/>, which identifies that log; null if unknown.</summary>

@@ -8,7 +8,7 @@ namespace DistDb.Node.Database.Writes;
 /// (<see cref="DatabaseName.Cluster"/>). The setters change it as part of the open entry; the properties are as of the last commit. Each
 /// method throws a <see cref="StorageFailedException"/> if the storage fails.
 /// </summary>
-internal sealed class ClusterState(Connection connection) : IDisposable
+internal sealed class ClusterState(Connection connection)
 {
     /// <summary>Creates missing tables.</summary>
     public static readonly IReadOnlyList<string> Create =
@@ -46,7 +46,7 @@ internal sealed class ClusterState(Connection connection) : IDisposable
         // See MoveTable.
         "CREATE TABLE IF NOT EXISTS _distdb_moves(name TEXT PRIMARY KEY, id BLOB NOT NULL, state INTEGER NOT NULL, "
             + "other_cluster BLOB NOT NULL, address TEXT) WITHOUT ROWID",
-        // DistDb 0.6 stored the outcomes of its votes here.
+        // Only the files of earlier releases have this table (ADR 31).
         "DROP TABLE IF EXISTS _distdb_overruled",
     ];
 
@@ -155,13 +155,6 @@ internal sealed class ClusterState(Connection connection) : IDisposable
             value is null ? "DELETE FROM _distdb_settings WHERE name = ?1" : "INSERT OR REPLACE INTO _distdb_settings VALUES (?1, ?2)"
         );
         (value is null ? statement : statement.Bind(2, value)).Bind(1, name).Run();
-    }
-
-    public void Dispose()
-    {
-        Registry.Dispose();
-        Tokens.Dispose();
-        Queries.Dispose();
     }
 
     private void Set(string name, Func<InternalStatement, InternalStatement> bindValue)

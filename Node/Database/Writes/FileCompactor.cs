@@ -7,7 +7,7 @@ namespace DistDb.Node.Database.Writes;
 /// Returns free pages of a database file to the operating system, in short steps between log entries. The last pages of the file are moved
 /// into the free pages, so the rows, their rowids and their order stay the same.
 /// </summary>
-internal sealed class FileCompactor(Connection connection, WriterTransaction transaction, int freePercentMax) : IDisposable
+internal sealed class FileCompactor(Connection connection, WriterTransaction transaction, int freePercentMax)
 {
     /// <summary>Fewer free pages are not worth the work: 1 MiB.</summary>
     private const int FreePagesMin = 256;
@@ -17,9 +17,9 @@ internal sealed class FileCompactor(Connection connection, WriterTransaction tra
 
     private static readonly TimeSpan _stepMax = TimeSpan.FromMilliseconds(5);
 
-    private readonly InternalStatement _countFree = connection.CreateInternal("PRAGMA freelist_count");
-    private readonly InternalStatement _countAll = connection.CreateInternal("PRAGMA page_count");
-    private readonly InternalStatement _release = connection.CreateInternal("PRAGMA incremental_vacuum(16)");
+    private readonly InternalStatement _countFree = connection.KeepInternal("PRAGMA freelist_count");
+    private readonly InternalStatement _countAll = connection.KeepInternal("PRAGMA page_count");
+    private readonly InternalStatement _release = connection.KeepInternal("PRAGMA incremental_vacuum(16)");
 
     private bool _isRunning;
 
@@ -29,9 +29,10 @@ internal sealed class FileCompactor(Connection connection, WriterTransaction tra
     /// <summary>Whether free pages should be released. On a nearly full disk, the percentage of free pages does not matter.</summary>
     public bool IsDue()
     {
-        var free = Read(_countFree);
+        var free = _countFree.ReadInteger();
         var percentMax = connection.Disk.Room.BytesFor(DiskUse.Temporary) > 0 ? freePercentMax : 0;
-        _isRunning = free > 0 && (_isRunning || (free >= connection.Disk.Scale(FreePagesMin) && free * 100 > Read(_countAll) * percentMax));
+        _isRunning =
+            free > 0 && (_isRunning || (free >= connection.Disk.Scale(FreePagesMin) && free * 100 > _countAll.ReadInteger() * percentMax));
         return _isRunning;
     }
 
@@ -47,7 +48,7 @@ internal sealed class FileCompactor(Connection connection, WriterTransaction tra
         {
             try
             {
-                while (releasesLeft-- > 0 && Read(_countFree) > 0 && connection.Runtime.Time.GetElapsedTime(started) < _stepMax)
+                while (releasesLeft-- > 0 && _countFree.ReadInteger() > 0 && connection.Runtime.Time.GetElapsedTime(started) < _stepMax)
                 {
                     _release.Run();
                 }
@@ -63,20 +64,5 @@ internal sealed class FileCompactor(Connection connection, WriterTransaction tra
 
         transaction.Begin();
         return fits;
-    }
-
-    public void Dispose()
-    {
-        _countFree.Dispose();
-        _countAll.Dispose();
-        _release.Dispose();
-    }
-
-    private static long Read(InternalStatement statement)
-    {
-        _ = statement.Step();
-        var value = statement.Integer(0);
-        statement.Reset();
-        return value;
     }
 }

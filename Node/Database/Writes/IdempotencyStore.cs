@@ -23,7 +23,7 @@ internal sealed class IdempotencyStore(
     Connection connection,
     long countMax = DatabaseOptions.RememberedCountMax,
     long bytesMax = DatabaseOptions.RememberedTotalBytesMax
-) : IDisposable
+)
 {
     /// <summary>The value of <see cref="KeyClock.LagMs"/>, which converts the time of a key to the log's time.</summary>
     public const string Lag = "ifnull((SELECT fingerprint FROM _distdb_requests WHERE key = ''), 0)";
@@ -75,51 +75,51 @@ internal sealed class IdempotencyStore(
     /// </summary>
     private const int ForgottenAtOnce = 64;
 
-    private readonly InternalStatement _find = connection.CreateInternal(
+    private readonly InternalStatement _find = connection.KeepInternal(
         "SELECT fingerprint, entry_index, results, time_ms FROM _distdb_requests WHERE key = ?1"
     );
 
-    private readonly InternalStatement _store = connection.CreateInternal(
+    private readonly InternalStatement _store = connection.KeepInternal(
         "REPLACE INTO _distdb_requests(key, fingerprint, entry_index, time_ms, results) VALUES (?1, ?2, ?3, ?4, ?5)"
     );
 
     // This update does not change the totals, so no limit has to be checked.
-    private readonly InternalStatement _replaceSameSize = connection.CreateInternal(
+    private readonly InternalStatement _replaceSameSize = connection.KeepInternal(
         """
         UPDATE _distdb_requests SET fingerprint = ?2, entry_index = ?3, time_ms = ?4, results = ?5
         WHERE key = ?1 AND length(results) = length(?5)
         """
     );
 
-    private readonly InternalStatement _findOldest = connection.CreateInternal(
+    private readonly InternalStatement _findOldest = connection.KeepInternal(
         "SELECT key, time_ms FROM _distdb_requests WHERE key <> '' ORDER BY time_ms, key LIMIT 1"
     );
 
-    private readonly InternalStatement _forgetResult = connection.CreateInternal(
+    private readonly InternalStatement _forgetResult = connection.KeepInternal(
         $"UPDATE _distdb_requests SET results = {NoResults} WHERE key = ?1"
     );
 
-    private readonly InternalStatement _findOldestResult = connection.CreateInternal(
+    private readonly InternalStatement _findOldestResult = connection.KeepInternal(
         $"""
         SELECT key, time_ms, length(results) - length({NoResults}) FROM _distdb_requests
         WHERE time_ms >= ?1 AND length(results) > {SmallBytes} ORDER BY time_ms, key LIMIT 1
         """
     );
 
-    private readonly InternalStatement _readClock = connection.CreateInternal(
+    private readonly InternalStatement _readClock = connection.KeepInternal(
         """
         SELECT (SELECT max(time_ms) FROM _distdb_requests), fingerprint, entry_index
         FROM (SELECT 1) LEFT JOIN _distdb_requests ON key = ''
         """
     );
 
-    private readonly InternalStatement _measure = connection.CreateInternal(
+    private readonly InternalStatement _measure = connection.KeepInternal(
         $"SELECT {InternalSchema.RequestBytes} FROM _distdb_requests WHERE key = ?1"
     );
 
-    private readonly InternalStatement _forget = connection.CreateInternal("DELETE FROM _distdb_requests WHERE key = ?1");
+    private readonly InternalStatement _forget = connection.KeepInternal("DELETE FROM _distdb_requests WHERE key = ?1");
 
-    private readonly InternalStatement _renumber = connection.CreateInternal(
+    private readonly InternalStatement _renumber = connection.KeepInternal(
         "UPDATE _distdb_requests SET entry_index = ?3 WHERE time_ms = ?1 AND entry_index = ?2 AND key <> ''"
     );
 
@@ -128,9 +128,9 @@ internal sealed class IdempotencyStore(
     private long _storedMs;
 
     // The totals are stored: counting a million rows at each write would be too slow, and totals in memory would miss rollbacks.
-    private readonly InternalStatement _readTotals = connection.CreateInternal("SELECT count, bytes FROM _distdb_request_totals");
+    private readonly InternalStatement _readTotals = connection.KeepInternal("SELECT count, bytes FROM _distdb_request_totals");
 
-    private readonly InternalStatement _storeTotals = connection.CreateInternal("UPDATE _distdb_request_totals SET count = ?1, bytes = ?2");
+    private readonly InternalStatement _storeTotals = connection.KeepInternal("UPDATE _distdb_request_totals SET count = ?1, bytes = ?2");
 
     /// <summary>Looks up a write before it is executed.</summary>
     /// <returns>
@@ -185,7 +185,7 @@ internal sealed class IdempotencyStore(
     /// <summary>On the leader, the error for a write whose new key cannot be kept until it expires; otherwise null.</summary>
     public Failure? FindRefusal(WriteCommand command, EntryContext entry)
     {
-        if (command.IdempotencyKey is null || entry is not { Protocol: >= ProtocolVersion.LastingKeys, KeyBytesMax: { } keyBytesMax })
+        if (command.IdempotencyKey is null || entry is not { Rules.HasLastingKeys: true, KeyBytesMax: { } keyBytesMax })
         {
             return null;
         }
@@ -237,7 +237,7 @@ internal sealed class IdempotencyStore(
 
         var bytesAdded = Encoding.UTF8.GetByteCount(key) + results.Length;
         var (count, bytes) = ReadTotals();
-        var (roomBytes, keepsKeys) = ((entry.RememberedBytesMax ?? bytesMax) - bytesAdded, entry.Protocol >= ProtocolVersion.LastingKeys);
+        var (roomBytes, keepsKeys) = ((entry.RememberedBytesMax ?? bytesMax) - bytesAdded, entry.Rules.HasLastingKeys);
 
         // The row exists if the key has expired, or if the last result of its session has another size.
         Forget(key, ref count, ref bytes);
@@ -277,7 +277,7 @@ internal sealed class IdempotencyStore(
         delete.Bind(1, clock.OldestKeptMs).Run();
 
         // Record the time that has passed, or frequent restarts would keep the keys of an idle database forever.
-        if (entry.Protocol >= ProtocolVersion.LastingKeys && FindOldest() is not null)
+        if (entry.Rules.HasLastingKeys && FindOldest() is not null)
         {
             StoreClock(clock);
         }
@@ -290,10 +290,8 @@ internal sealed class IdempotencyStore(
     /// <summary>Forgets all results, which can contain a value that an operator is erasing. The keys stay.</summary>
     public void ForgetAllResults()
     {
-        using var forget = connection.CreateInternal($"UPDATE _distdb_requests SET results = {NoResults} WHERE length(results) > 0");
-        using var recount = connection.CreateInternal(Recount);
-        forget.Run();
-        recount.Run();
+        connection.RunInternal($"UPDATE _distdb_requests SET results = {NoResults} WHERE length(results) > 0");
+        connection.RunInternal(Recount);
     }
 
     /// <summary>Changes the index with which the open entry has stored its keys.</summary>
@@ -303,22 +301,6 @@ internal sealed class IdempotencyStore(
         {
             _renumber.Bind(1, _storedMs).Bind(2, entry.Index).Bind(3, index).Run();
         }
-    }
-
-    public void Dispose()
-    {
-        _find.Dispose();
-        _renumber.Dispose();
-        _store.Dispose();
-        _replaceSameSize.Dispose();
-        _findOldest.Dispose();
-        _findOldestResult.Dispose();
-        _forgetResult.Dispose();
-        _readClock.Dispose();
-        _measure.Dispose();
-        _forget.Dispose();
-        _readTotals.Dispose();
-        _storeTotals.Dispose();
     }
 
     /// <summary>Deletes a key if it exists.</summary>
@@ -367,7 +349,7 @@ internal sealed class IdempotencyStore(
     private KeyClock ReadClock(EntryContext entry)
     {
         var clock = new KeyClock(entry.TimeMs, LagMs: 0, ResultsFromMs: 0, HasNewLag: false);
-        if (entry.Protocol >= ProtocolVersion.LastingKeys && _readClock.Step() && !_readClock.IsNull(0))
+        if (entry.Rules.HasLastingKeys && _readClock.Step() && !_readClock.IsNull(0))
         {
             // The time between the newest row and the start of the steady period may be a jump, so at most a minute of it counts. If the
             // log's time was reset, the lag shrinks, so that the time of the keys does not go backwards.

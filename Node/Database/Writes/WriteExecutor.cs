@@ -23,7 +23,7 @@ internal sealed class WriteExecutor(
     ChangeLog changeLog,
     StatisticsTable statistics,
     StagedRows staged
-) : IDisposable
+)
 {
     private readonly IdempotencyStore _requests = new(connection);
     private readonly ReceiptStore _receipts = new(connection);
@@ -140,12 +140,6 @@ internal sealed class WriteExecutor(
     /// <inheritdoc cref="IdempotencyStore.Renumber"/>
     public void Renumber(EntryContext entry, long index) => _requests.Renumber(entry, index);
 
-    public void Dispose()
-    {
-        _requests.Dispose();
-        _receipts.Dispose();
-    }
-
     /// <summary>The stored result for a write's idempotency key; null if the write has no key, or the key is new.</summary>
     private WriteOutcome? FindRequest(EntryContext entry, WriteCommand command) =>
         command.IdempotencyKey is null ? null : _requests.Find(command, entry);
@@ -177,7 +171,7 @@ internal sealed class WriteExecutor(
         }
 
         _requests.Store(command, entry, bytes);
-        hash = entry.Protocol >= ProtocolVersion.HashedResults && results.Length > 0 ? XxHash3.HashToUInt64(bytes) : 0;
+        hash = entry.Rules.HashesResults && results.Length > 0 ? XxHash3.HashToUInt64(bytes) : 0;
         return null;
     }
 
@@ -218,13 +212,13 @@ internal sealed class WriteExecutor(
     {
         savepoint.Begin(ordinal);
         changeLog.Purge(entry, upToMs);
-        if (entry.Protocol >= ProtocolVersion.ResultPurges)
+        if (entry.Rules.PurgesResults)
         {
             _requests.ForgetExpired(entry);
         }
 
         staged.ForgetAbandoned(entry);
-        if (upToMs == long.MaxValue && entry.Protocol >= ProtocolVersion.LastingKeys)
+        if (upToMs == long.MaxValue && entry.Rules.HasLastingKeys)
         {
             _requests.ForgetAllResults();
         }
@@ -236,7 +230,7 @@ internal sealed class WriteExecutor(
     private WriteOutcome UpdateStatistics(EntryContext entry, List<string> tables, int ordinal)
     {
         savepoint.Begin(ordinal);
-        if (statistics.Analyze(tables, entry.Protocol) is { } failure)
+        if (statistics.Analyze(tables, entry.Rules) is { } failure)
         {
             savepoint.Rollback();
             return new WriteOutcome.Failed(failure);

@@ -11,11 +11,11 @@ namespace DistDb.Node.Database.Writes;
 /// </summary>
 /// <param name="changes">Holds the definitions of the changed tables.</param>
 /// <param name="foreignKeys">Whether the database enforces foreign keys.</param>
-internal sealed class WriterSchema(Connection connection, StatementCache cache, ChangeCapture changes, bool foreignKeys) : IDisposable
+internal sealed class WriterSchema(Connection connection, StatementCache cache, ChangeCapture changes, bool foreignKeys)
 {
-    private readonly InternalStatement _findIntruder = connection.CreateInternal(InternalSchema.FindIntruder);
-    private readonly InternalStatement _flush = connection.CreateInternal("SAVEPOINT flush");
-    private readonly InternalStatement _endFlush = connection.CreateInternal("RELEASE flush");
+    private readonly InternalStatement _findIntruder = connection.KeepInternal(InternalSchema.FindIntruder);
+    private readonly InternalStatement _flush = connection.KeepInternal("SAVEPOINT flush");
+    private readonly InternalStatement _endFlush = connection.KeepInternal("RELEASE flush");
 
     private VirtualTables? _virtualTables;
     private bool _isAnalyzedByWrite;
@@ -51,7 +51,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     /// </summary>
     public bool IsTainted
     {
-        get => field || connection.Authorizer.HasSeenSchemaStatement || connection.MayLackStatistics;
+        get => field || connection.Authorizer.HasSeenSchemaStatement || connection.Errors.MayLackStatistics;
         set;
     }
 
@@ -71,12 +71,8 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     }
 
     /// <summary>Reads SQLite's version counter for the schema, main or temporary, that a statement of this kind changes.</summary>
-    public long ReadVersion(StatementKind kind = StatementKind.Schema)
-    {
-        using var read = connection.CreateInternal($"PRAGMA {(kind == StatementKind.TemporarySchema ? "temp" : "main")}.schema_version");
-        _ = read.Step();
-        return read.Integer(0);
-    }
+    public long ReadVersion(StatementKind kind = StatementKind.Schema) =>
+        connection.ReadInteger($"PRAGMA {(kind == StatementKind.TemporarySchema ? "temp" : "main")}.schema_version");
 
     /// <summary>Notes that the current write is about to execute a schema statement.</summary>
     public void OnChanging(bool isAnalyze = false)
@@ -227,13 +223,6 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
             // The tables are closed now. After an error, an extension may have left a statement running, which prevents savepoints.
             connection.ResetStatements();
         }
-    }
-
-    public void Dispose()
-    {
-        _findIntruder.Dispose();
-        _flush.Dispose();
-        _endFlush.Dispose();
     }
 
     /// <summary>

@@ -9,12 +9,12 @@ namespace DistDb.Node.Database.Writes;
 /// program can change the content. It is interrupted only by a commit, a rollback or a checkpoint, and <see cref="Begin"/> checks
 /// afterwards whether another program has written to the file.
 /// </summary>
-internal sealed class WriterTransaction(Connection connection, WriteAheadLog wal) : IDisposable
+internal sealed class WriterTransaction(Connection connection, WriteAheadLog wal)
 {
-    private readonly InternalStatement _begin = connection.CreateInternal("BEGIN IMMEDIATE");
-    private readonly InternalStatement _commit = connection.CreateInternal("COMMIT");
-    private readonly InternalStatement _rollback = connection.CreateInternal("ROLLBACK");
-    private readonly InternalStatement _readDataVersion = connection.CreateInternal("PRAGMA data_version");
+    private readonly InternalStatement _begin = connection.KeepInternal("BEGIN IMMEDIATE");
+    private readonly InternalStatement _commit = connection.KeepInternal("COMMIT");
+    private readonly InternalStatement _rollback = connection.KeepInternal("ROLLBACK");
+    private readonly InternalStatement _readDataVersion = connection.KeepInternal("PRAGMA data_version");
 
     private long? _dataVersion;
     private bool _isOpen;
@@ -48,9 +48,7 @@ internal sealed class WriterTransaction(Connection connection, WriteAheadLog wal
         _totalChanges = connection.TotalChanges;
 
         // The data version changes whenever another connection commits.
-        _ = _readDataVersion.Step();
-        var version = _readDataVersion.Integer(0);
-        _readDataVersion.Reset();
+        var version = _readDataVersion.ReadInteger();
         if (_dataVersion is { } known && known != version)
         {
             throw new DatabaseTamperedException(
@@ -94,7 +92,7 @@ internal sealed class WriterTransaction(Connection connection, WriteAheadLog wal
     public Failure Reject(StorageFailedException e)
     {
         Rollback();
-        return e.IsDamage ? DatabaseWriter.Damaged(e)
+        return e.IsDamage ? e.ToDamageFailure()
             : e.SqliteCode == SqliteErrors.CorruptVirtualTable ? SqliteErrors.DamagedFullText(e.Reason)
             : new(
                 FailureCode.SqlError,
@@ -102,13 +100,5 @@ internal sealed class WriterTransaction(Connection connection, WriteAheadLog wal
                     + "please report it with the table's definition.",
                 e.SqliteCode
             );
-    }
-
-    public void Dispose()
-    {
-        _begin.Dispose();
-        _commit.Dispose();
-        _rollback.Dispose();
-        _readDataVersion.Dispose();
     }
 }
