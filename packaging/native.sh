@@ -15,7 +15,7 @@ fail() {
 
 # Prints a digest of all source files. It detects changed, new and deleted files.
 digest_sources() {
-  find DistDb.csproj Directory.*.props global.json Program.cs Node Master Tools Clients/{*.props,Data,S3,Sqlite,StartupHook} \
+  find DistDb.csproj Directory.*.props global.json Program.cs Node Master Tools Clients/{*.props,Core,Data,S3,Sqlite,StartupHook} \
     \( -name bin -o -name obj -o -name node_modules -o -name .build-lock -o -name openapi.d.ts \) -prune -o -type f -print0 |
     LC_ALL=C sort -z | xargs -0 sha256sum | sha256sum | cut -d ' ' -f 1
 }

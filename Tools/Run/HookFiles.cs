@@ -6,7 +6,7 @@ namespace DistDb.Tools.Run;
 /// <summary>The startup hook and the two packages that it loads. This executable has them as resources.</summary>
 internal static class HookFiles
 {
-    private static readonly string[] _names = ["DistDb.StartupHook.dll", "DistDb.Sqlite.dll", "DistDb.Data.dll"];
+    private static readonly string[] _names = ["DistDb.StartupHook.dll", "DistDb.Sqlite.dll", "DistDb.Data.dll", "DistDb.Data.Core.dll"];
 
     /// <summary>Writes them into a directory, and returns the value for <c>DOTNET_STARTUP_HOOKS</c>.</summary>
     /// <param name="folder">The directory, which is created if necessary.</param>
