@@ -1,6 +1,7 @@
 using System.Net.Security;
 using System.Net.Sockets;
 using DistDb.Data.Calls;
+using DistDb.Data.Core;
 using DistDb.Data.Threading;
 
 namespace DistDb.Data;
@@ -18,11 +19,6 @@ internal sealed class ClientHandler(SslClientAuthenticationOptions tls) : Delega
     /// <summary>The limit for a connection with its TLS handshake. A frozen node's system accepts connections, but nothing more.</summary>
     public static TimeSpan HandshakeTimeout { get; } = TimeSpan.FromSeconds(20);
 
-    /// <summary>
-    /// How long a file waits for a node's refusal. If that comes while it is sent, Traefik closes the connection instead.
-    /// </summary>
-    public static TimeSpan RefusalTimeout { get; } = TimeSpan.FromSeconds(10);
-
     /// <inheritdoc/>
     protected override Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken) =>
         Blocking.IsActive ? Task.FromResult(SendBlocking(request, cancellationToken)) : base.SendAsync(request, cancellationToken);
@@ -35,7 +31,7 @@ internal sealed class ClientHandler(SslClientAuthenticationOptions tls) : Delega
             AllowAutoRedirect = false,
             UseCookies = false,
             ConnectCallback = ConnectAsync,
-            Expect100ContinueTimeout = RefusalTimeout,
+            Expect100ContinueTimeout = Uploads.RefusalTimeout,
             ConnectTimeout = HandshakeTimeout,
             // Resolve host names again from time to time, in case an address changes.
             PooledConnectionLifetime = TimeSpan.FromMinutes(5),
@@ -98,7 +94,7 @@ internal sealed class ClientHandler(SslClientAuthenticationOptions tls) : Delega
                 Secure(stream, server.IdnHost);
             }
 
-            return BlockingHttp.Exchange(stream, request, RefusalTimeout);
+            return BlockingHttp.Exchange(stream, request, Uploads.RefusalTimeout);
         }
         catch
         {

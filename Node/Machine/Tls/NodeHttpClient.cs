@@ -1,3 +1,5 @@
+using DistDb.Data.Core;
+
 namespace DistDb.Node.Machine.Tls;
 
 /// <summary>
@@ -39,7 +41,7 @@ internal sealed class NodeHttpClient(TlsStore tls) : IDisposable
                 UseCookies = false,
                 AllowAutoRedirect = false,
                 ConnectTimeout = TimeSpan.FromSeconds(3),
-                Expect100ContinueTimeout = Data.ClientHandler.RefusalTimeout,
+                Expect100ContinueTimeout = Uploads.RefusalTimeout,
                 ActivityHeadersPropagator = null,
                 SslOptions = trust.CreateClientOptions(),
             }
