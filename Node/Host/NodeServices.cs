@@ -160,7 +160,7 @@ internal static class NodeServices
         services.AddSingleton(settings.Replication.Transactions);
         services.AddSingleton<HranaBackend>();
         services.AddSingleton(provider =>
-            ActivatorUtilities.CreateInstance<DatabaseRestores>(provider, provider.GetRequiredService<ClusterNode>().Replica.Log)
+            ActivatorUtilities.CreateInstance<DatabaseRestores>(provider, provider.GetRequiredService<ClusterNode>().Replica.Storage.Log)
         );
         services.AddSingleton<BackupEndpoints>();
         services.AddSingleton(settings.Http);

@@ -107,7 +107,7 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
         {
             if (leader == 0 && Embedded is { Running: { } node })
             {
-                await node.Replica.Raft.TransferLeadershipAsync();
+                await node.Replica.Cluster.Raft.TransferLeadershipAsync();
             }
             else
             {
