@@ -1,3 +1,4 @@
+using DistDb.Node.Backups;
 using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
@@ -131,10 +132,9 @@ internal sealed class DatabaseRestores(
             return false;
         }
 
-        // A backup of DistDb 0.5 has no origin. It has the same database if that has existed since before the backup, in the same log.
         return backup.Origin is { } origin
             ? origin != authority.OriginOf(backup.Database)
-            : !own.Log.Any(part => part.Timeline.Id == backup.TimelineId && current.Creation <= Math.Min(backup.Index, part.LastIndex));
+            : !OldFormats.IsOfDatabase(backup, own, current.Creation);
     }
 
     /// <summary>If a name was given to another tenant, that tenant's tokens must not open the data of the earlier one.</summary>

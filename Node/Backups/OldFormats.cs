@@ -24,6 +24,11 @@ internal static class OldFormats
     public static string? ReadObstacle(SqliteDataReader row, int column) =>
         row.IsDBNull(column) ? null : "the nodes of DistDb 0.6 chose a different result for it than their leader";
 
+    /// <summary>Whether a backup without an origin is of a database that has existed since before it, in the same log.</summary>
+    /// <param name="creation">The entry that has created the database in that timeline.</param>
+    public static bool IsOfDatabase(BackupDescription backup, Timeline timeline, long creation) =>
+        timeline.Log.Any(part => part.Timeline.Id == backup.TimelineId && creation <= Math.Min(backup.Index, part.LastIndex));
+
     /// <summary>The error for an archived entry that is not <see cref="LogCommand.IsSupported"/>.</summary>
     public static PointInTimeException Unsupported(LogIndex index) =>
         new(

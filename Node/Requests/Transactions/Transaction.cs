@@ -595,7 +595,7 @@ internal sealed class Transaction(
         // These errors advise the client to send the write again, which is not possible for a commit.
         const string Advice = "This was a commit, so the transaction has ended: run it again from the beginning.";
         return new WriteResult.NotDone(
-            failure.Code is FailureCode.Timeout or FailureCode.Overloaded or FailureCode.NoQuorum
+            ErrorKind.Of(failure.Code) is { MayResend: true, MayBeExecuted: false }
                 ? failure with
                 {
                     Detail = $"{failure.Detail} {Advice}",
