@@ -554,8 +554,11 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     [Trait("Suite", "large")]
     public async Task Node_without_a_majority_names_the_URL_for_local_reads()
     {
-        await using var cluster = await ProcessCluster.StartAsync(1, "--timeout", "3s");
+        // One of two voters could read alone.
+        await using var cluster = await ProcessCluster.StartAsync(2, "--timeout", "3s");
         cluster.Master.Kill();
+        cluster[2].Kill();
+        await cluster.WaitUntilAsync("the lease has ended", async () => await new HranaClient(cluster[1]).ExecuteAsync("SELECT 1") != "1");
 
         foreach (var sql in (string[])["SELECT 1", "BEGIN"])
         {
