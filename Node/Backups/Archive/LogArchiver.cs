@@ -83,8 +83,9 @@ internal sealed class LogArchiver(
 
     /// <summary>Archives the entries that were applied since the last call, and closes the segment if it is due.</summary>
     /// <param name="isLast">Whether to close the segment in any case.</param>
+    /// <param name="wasDue">False if the caller has seen that it was not due. It then stays open, even if it has become due since.</param>
     /// <exception cref="DistDb.Node.Storage.RaftStorageException">The log cannot be read: the node must stop.</exception>
-    public void Sweep(bool isLast = false)
+    public void Sweep(bool isLast = false, bool wasDue = true)
     {
         if (timeline() is not { } current)
         {
@@ -100,7 +101,7 @@ internal sealed class LogArchiver(
         {
             Begin(current);
             Append(current.Id);
-            if (IsDue || (isLast && _piece is not null))
+            if ((wasDue && IsDue) || (isLast && _piece is not null))
             {
                 Close();
             }

@@ -129,8 +129,11 @@ internal sealed partial class LogArchiving : IDisposable
             while (await timer.WaitForNextTickAsync(cancellationToken))
             {
                 await ConfirmEndAsync(cancellationToken);
-                await CheckAsync(_archiver.IsDue, cancellationToken);
-                Sweep(isLast: false);
+
+                // A segment that is closed without the check could overlap one of another cluster with the same timeline.
+                var isDue = _archiver.IsDue;
+                await CheckAsync(isDue, cancellationToken);
+                Sweep(isLast: false, isDue);
                 if (uploading.IsFaulted)
                 {
                     // An internal error, which stops the node.
@@ -235,7 +238,7 @@ internal sealed partial class LogArchiving : IDisposable
     }
 
     /// <summary>Archives new entries while the disk has room for writes. After that, the log keeps the few entries that follow.</summary>
-    private void Sweep(bool isLast)
+    private void Sweep(bool isLast, bool wasDue = true)
     {
         if (!_hasVanished)
         {
@@ -243,7 +246,7 @@ internal sealed partial class LogArchiving : IDisposable
             Room.Measure();
             using var scope = new DiskScope(DiskUse.Write);
             var takenBytes = Room.TakenBytes;
-            _archiver.Sweep(isLast);
+            _archiver.Sweep(isLast, wasDue);
             Room.NoteCopied(takenBytes);
         }
     }

@@ -54,6 +54,8 @@ public sealed class LogArchiverTests : IDisposable
         _archiver.Sweep();
         Pieces.Should().BeEmpty();
         _time.Advance(_minute / 2);
+        _archiver.Sweep(wasDue: false);
+        Pieces.Should().BeEmpty("the caller has not looked for another cluster's segments");
         _archiver.Sweep();
         Pieces.Should().Equal("1-5");
         _archiver.ArchivedIndex.Value.Should().Be(5);
