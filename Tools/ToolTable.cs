@@ -19,6 +19,9 @@ internal readonly record struct ToolCell(string Text, Color? Color = null, Decor
 /// <summary>A tool's result table, printed with borders or as CSV.</summary>
 internal sealed class ToolTable(params string[] columns)
 {
+    /// <summary>In a longer table, the terminal breaks the lines. Spectre.Console needs more than 40 s to wrap 200,000 rows.</summary>
+    private const int WrappedRowsMax = 10_000;
+
     private readonly List<ToolCell[]> _rows = [];
 
     /// <summary>Whether a column, by its index, is aligned to the right.</summary>
@@ -54,7 +57,7 @@ internal sealed class ToolTable(params string[] columns)
     /// <summary>Prints the table with borders. Values wrap only on a terminal that is too narrow.</summary>
     public void Write(IAnsiConsole console)
     {
-        if (console.Profile.Out.IsTerminal && Width > console.Profile.Width)
+        if (console.Profile.Out.IsTerminal && _rows.Count <= WrappedRowsMax && Width > console.Profile.Width)
         {
             console.Write(ToTable());
             return;
