@@ -67,9 +67,11 @@ internal sealed partial class VerdictProposer(
         {
             health.Update(name, file => result.Clears(directory.Self, directory.Membership) ? file.Cleared(result.Index.Previous) : file);
         }
-        else if (VerdictOperation.IsOfClients(name) && !databases.IsSettledAfter(name, result.Index.Value))
+        else if (VerdictOperation.IsOfClients(name))
         {
-            health.Update(name, file => file.Doubted(result.Index, runtime.Time.GetTickMs()));
+            // The check is part of the update, so that a copy which is installed just now cannot inherit the doubt.
+            var nowMs = runtime.Time.GetTickMs();
+            health.Update(name, file => databases.IsSettledAfter(name, result.Index.Value) ? file : file.Doubted(result.Index, nowMs));
         }
     }
 
