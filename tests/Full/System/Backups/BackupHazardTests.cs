@@ -238,9 +238,10 @@ public sealed class BackupHazardTests
             await cluster.WaitUntilReadyAsync();
         }
 
-        // The log's backlog fits only after a backup has pruned the archive.
+        // The log's backlog usually fits only after a backup has pruned the archive. It can fit earlier, if the stop has shrunk the files.
         await cluster.WaitUntilArchivedAsync((await cluster.Master.StatusAsync())!.Value.GetProperty("commit_index").GetInt64());
-        cluster.Master.Current().Should().Contain("Backed up 1 databases").And.NotContain("was not backed up");
+        await Wait.ForAsync(() => cluster.Master.Current().Should().Contain("Backed up 1 databases"));
+        cluster.Master.Current().Should().NotContain("was not backed up");
     }
 
     [Fact]
