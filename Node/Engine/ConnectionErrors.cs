@@ -94,7 +94,7 @@ internal sealed unsafe class ConnectionErrors(Sqlite3 sqlite, string path)
     public StorageFailedException StorageFailed(int code) => StorageFailed(code, _handle == 0 ? "out of memory" : Message);
 
     /// <inheritdoc cref="StorageFailed(int)"/>
-    /// <param name="said">What has failed, in place of the <see cref="Message"/>.</param>
+    /// <param name="said">What has failed, instead of the <see cref="Message"/>.</param>
     public StorageFailedException StorageFailed(int code, string said)
     {
         if (CountedVfs.TakeRefusal(code) is { } refusal)

@@ -7,7 +7,7 @@ using DistDb.Node.Repair.Snapshots;
 
 namespace DistDb.Node.Host;
 
-/// <summary>The parts that compare this node's files with those of its peers, copy files in both directions, and truncate the log.</summary>
+/// <summary>The parts that compare this node's files with its peers', copy files in both directions, and truncate the log.</summary>
 internal sealed partial class RepairParts : IDisposable
 {
     private readonly ILogger _logger;
