@@ -43,7 +43,7 @@ internal sealed class LaneParts
         );
         Host = new(databases, applied);
         var parallelMax = Math.Max(WorkerPool.ParallelMin, runtime.ProcessorCount);
-        Resumptions = new(() => directory.Peers.Where(peer => cluster.Transport.StateOf(peer).IsReachable), time);
+        Resumptions = new(() => directory.Peers.Where(peer => cluster.Transport.StateOf(peer).MayBeReachable), time);
         Scheduler = new(Queue, Pending, storage.Position, cluster.Health, Resumptions, storage.Log, checkpoints, Host, parallelMax, time);
         Compactions = new(databases, storage.Log, cluster.Raft, disks, Scheduler);
         Pinner = new(databases, Scheduler, storage.Position, options.RequestTimeout, time);

@@ -16,4 +16,7 @@ internal sealed record LinkState(bool IsConnected, string? Problem, TimeSpan? Si
 
     /// <summary>Whether the peer is connected and sends messages. A frozen process stays connected for a few seconds.</summary>
     public bool IsReachable => IsConnected && Silence < _silenceMax;
+
+    /// <summary>Like <see cref="IsReachable"/>, but also for a peer that has connected a moment ago, and has sent no message yet.</summary>
+    public bool MayBeReachable => IsConnected && !(Silence >= _silenceMax);
 }
