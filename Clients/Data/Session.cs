@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using DistDb.Data.Calls;
 using DistDb.Data.Core;
 
 namespace DistDb.Data;
@@ -22,6 +23,9 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
 
     /// <summary>The values of <c>last_insert_rowid()</c> and <c>changes()</c>.</summary>
     public SessionCounters Counters { get; private set; } = SessionCounters.Initial;
+
+    /// <summary>The rows that the triggers and foreign keys of its statements have changed.</summary>
+    public long IndirectRows { get; private set; }
 
     /// <summary>
     /// An entry that the last query or transaction has seen, with all before it. After a commit with writes, it is the entry of that
@@ -61,6 +65,13 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
 
     /// <summary>Stores the counters of a response, if it has any.</summary>
     public void Record(SessionCounters? counters) => Counters = counters ?? Counters;
+
+    /// <summary>Stores what a node reports about the statements that it has executed.</summary>
+    public void Record(Answer answer)
+    {
+        Record(answer.Counters);
+        IndirectRows += answer.IndirectRows;
+    }
 
     /// <summary>Begins a transaction. Nothing is sent until its first statement, or <see cref="TakeWriteLockAsync"/>.</summary>
     /// <exception cref="DistDbException">A transaction is open, or <c>PRAGMA query_only</c> forbids it.</exception>

@@ -42,6 +42,7 @@ internal sealed class ReplicatedConnection
     private bool? _hasData;
 
     // Whether the application's last statement that has succeeded is a BEGIN, and no open reader has seen anything for that transaction.
+    private long _directRows;
     private bool _hasJustBegun;
     private CancellationTokenSource _interruption = new();
     private volatile Tuple<int, string>? _error;
@@ -81,10 +82,10 @@ internal sealed class ReplicatedConnection
     public long Changes { get; private set; }
 
     /// <summary>
-    /// The rows that all statements have changed. Nodes do not report those of triggers and foreign keys, but this cannot be refused:
-    /// Microsoft.Data.Sqlite 11 reads it around each statement, to see whether <see cref="Changes"/> belongs to that statement.
+    /// The rows that all statements have changed, also through triggers and foreign keys. Microsoft.Data.Sqlite reads it around each
+    /// statement, to see whether <see cref="Changes"/> belongs to that statement.
     /// </summary>
-    public long TotalChanges { get; private set; }
+    public long TotalChanges => _directRows + _connection.Session.IndirectRows;
 
     /// <summary>The number of statements and blobs that may have changed what this connection reads.</summary>
     public long WriteCount { get; private set; }
@@ -274,7 +275,7 @@ internal sealed class ReplicatedConnection
 
                 var isImmediate = statement.Control is { Verb: TransactionVerb.Begin, Mode: TransactionMode.Immediate };
                 var reader = _readers.Send(isImmediate && Request.IsReadOnly ? new("BEGIN", []) : statement, SendLikeSqlite);
-                TotalChanges += Math.Max(reader.RecordsAffected, 0);
+                _directRows += Math.Max(reader.RecordsAffected, 0);
                 _hasJustBegun = verb == TransactionVerb.Begin && !_readers.HasSnapshot;
                 _hasData =
                     statement.FirstWord == "DROP" ? false

@@ -11,6 +11,12 @@ internal sealed record StatementResult(long RowsAffected, long LastInsertId, Row
     /// <summary>The counters after the statement; null if it cannot change them.</summary>
     public SessionCounters? Counters { get; init; }
 
+    /// <summary>
+    /// The rows that its triggers, foreign keys and virtual tables have changed, which <c>total_changes()</c> includes. Not stored with an
+    /// idempotency key, because the count of a virtual table may differ between replicas.
+    /// </summary>
+    public long IndirectRows { get; init; }
+
     /// <summary>The rows that it has scanned without an index, for statistics. Not stored with an idempotency key.</summary>
     public long ScannedRows { get; init; }
 

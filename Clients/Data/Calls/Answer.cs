@@ -15,6 +15,9 @@ internal sealed record Answer(IReadOnlyList<StatementResult> Results, long Index
     /// <summary>The connection's new counters; null if they are unchanged.</summary>
     public SessionCounters? Counters { get; init; }
 
+    /// <summary>The rows that triggers and foreign keys have changed. On the wire, this is the total of <see cref="Counters"/>.</summary>
+    public long IndirectRows { get; init; }
+
     /// <summary>Whether it is the result of an offline write that is not committed.</summary>
     public bool IsTentative { get; init; }
 

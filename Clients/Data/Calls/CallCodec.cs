@@ -88,7 +88,10 @@ internal static class CallCodec
         writer.WriteBool(answer.IsTentative);
         writer.WriteBool(answer.HasMoreRows);
         writer.WriteOptionalText(answer.Transaction);
-        WriteOptional(writer, answer.Counters);
+        WriteOptional(
+            writer,
+            answer is { IndirectRows: > 0, Counters: { } known } ? known with { TotalChanges = answer.IndirectRows } : answer.Counters
+        );
         writer.WriteUnsigned((ulong)answer.Results.Count);
         for (var i = 0; i < answer.Results.Count; i++)
         {
@@ -135,7 +138,8 @@ internal static class CallCodec
                 HasMoreRows = hasMoreRows,
                 Point = point,
                 Transaction = transaction,
-                Counters = counters,
+                Counters = counters?.TotalChanges is null ? counters : counters with { TotalChanges = null },
+                IndirectRows = counters?.TotalChanges ?? 0,
             };
     }
 

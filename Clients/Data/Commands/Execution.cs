@@ -65,7 +65,7 @@ internal sealed class Execution
         if (statements.Any(statement => statement.ReadsTotalChanges))
         {
             throw DistDbException.Refusal(
-                "total_changes() is not available, because nodes do not report the rows that triggers and foreign keys change. Nothing "
+                "total_changes() is not available, because a failover can lose the count of rows that triggers have changed. Nothing "
                     + "was sent. Use changes(), or PRAGMA data_version to find out whether anything has changed."
             );
         }
@@ -474,7 +474,7 @@ internal sealed class Execution
         }
 
         route.Ids.Release(id);
-        _session.Record(answer.Counters);
+        _session.Record(answer);
         _session.CommitCount += call.Kind == CallKind.Batch || answer.Results is [{ RowsAffected: > 0 }] ? 1 : 0;
 
         // After a move, the call's index belongs to another log than the answer's.

@@ -151,7 +151,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
                     ? ContinueAsync(channel, statements, timeout, cancellation)
                     : BeginAsync(statements, timeout, cancellation)
             ).ConfigureAwait(false);
-            session.Record(answer.Counters);
+            session.Record(answer);
             return answer.Results;
         }
         catch (DistDbException e)

@@ -156,6 +156,7 @@ internal sealed partial class CallService(
         var answer = new Answer(request.Operation is null ? ResultsOf(results) : [ClientResult.Nothing], index.Value)
         {
             Counters = StatementResult.CountersAfter(results),
+            IndirectRows = results.Sum(one => one.IndirectRows),
             IsTentative = result is WriteResult.Tentative,
         };
         return await SendAsync(answer, running, output);
@@ -299,6 +300,7 @@ internal sealed partial class CallService(
                 new Answer(ResultsOf(outcome.Results), outcome.Index)
                 {
                     Counters = outcome.Counters,
+                    IndirectRows = outcome.Results.Sum(result => result.IndirectRows),
                     Transaction = begun,
                     Point = outcome.Point,
                 },

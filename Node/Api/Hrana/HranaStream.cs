@@ -239,7 +239,7 @@ internal sealed class HranaStream : IDisposable
         _counters = result?.Counters ?? failure?.Counters ?? _counters;
         if (failure is null)
         {
-            _totalChanges += result!.RowsAffected;
+            _totalChanges += result!.RowsAffected + result.IndirectRows;
             return new HranaOutcome(result, null);
         }
 
@@ -396,7 +396,7 @@ internal sealed class HranaStream : IDisposable
         {
             case WriteResult.Done { Results: var results }:
                 _session.Ended();
-                _totalChanges += results.Sum(result => result.RowsAffected);
+                _totalChanges += results.Sum(result => result.RowsAffected + result.IndirectRows);
                 var nothing = new HranaOutcome(new(0, 0, null), null);
                 return
                 [

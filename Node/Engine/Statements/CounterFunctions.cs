@@ -39,8 +39,6 @@ internal sealed unsafe class CounterFunctions(Connection connection)
 
     private long ChangesMarker => Math.Min(Values?.Changes ?? 1, ChangesMarkerMax);
 
-    private int TotalChanges => connection.Sqlite.sqlite3_total_changes(connection.Handle);
-
     /// <summary>Registers the functions. The context is a handle to the <see cref="Connection"/>.</summary>
     public static void Register(Sqlite3 sqlite, nint database, nint connection)
     {
@@ -77,7 +75,7 @@ internal sealed unsafe class CounterFunctions(Connection connection)
             _setChanges.Bind(1, ChangesMarker).Run();
         }
 
-        _before = (connection.LastInsertId, TotalChanges);
+        _before = (connection.LastInsertId, connection.TotalChanges);
         connection.LastInsertId = RowidMarker;
     }
 
@@ -119,7 +117,7 @@ internal sealed unsafe class CounterFunctions(Connection connection)
             _ when connection.Changes != ChangesMarker => connection.Changes,
 
             // The marker for an unknown number is 1, which is common in triggers.
-            ({ Changes: null }, { } before) when before.TotalChanges != TotalChanges => connection.Changes,
+            ({ Changes: null }, { } before) when before.TotalChanges != connection.TotalChanges => connection.Changes,
             _ => Values.Changes,
         };
 

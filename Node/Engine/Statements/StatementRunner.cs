@@ -78,6 +78,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
         }
 
         RowSet? rows;
+        var totalBefore = connection.TotalChanges;
         BeginSteps(statement);
         try
         {
@@ -104,6 +105,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
             )
             {
                 Counters = connection.Counters.Values,
+                IndirectRows = Math.Max(unchecked(connection.TotalChanges - totalBefore) - rowsAffected, 0),
                 ScannedRows = ScannedRows,
             };
         }

@@ -91,7 +91,8 @@ public sealed class SessionDifferentialTests(SharedCluster shared) : IClassFixtu
     {
         const string Script =
             "INSERT INTO parent VALUES (1), (2); INSERT INTO parent VALUES (3), (1); INSERT INTO child VALUES (1) RETURNING parent; "
-            + "CREATE TABLE extra (a); BEGIN; UPDATE child SET parent = 2; ROLLBACK; BEGIN IMMEDIATE; DELETE FROM child; COMMIT";
+            + "CREATE TABLE extra (a); BEGIN; UPDATE child SET parent = 2; ROLLBACK; BEGIN IMMEDIATE; DELETE FROM child; COMMIT; "
+            + "INSERT INTO child VALUES (1), (1), (2); DELETE FROM parent WHERE id = 1; BEGIN; DELETE FROM parent; COMMIT";
         return CompareAsync("hrana", "total_hrana", _ => Script.Split("; ").SelectMany(sql => (string[])[sql, "SELECT TOTAL_CHANGES()"]));
     }
 

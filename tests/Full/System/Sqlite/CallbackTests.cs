@@ -139,7 +139,7 @@ public sealed class CallbackTests : IClassFixture<SharedNode>, IDisposable
     }
 
     [Fact]
-    public void Total_of_changes_is_refused_because_it_would_lack_the_rows_of_triggers()
+    public void Function_for_the_total_of_changes_is_refused()
     {
         const string Script = "CREATE TABLE u (a); CREATE TRIGGER copy AFTER INSERT ON u BEGIN INSERT INTO t (a) VALUES (1); END";
         using var plain = ReplicatedFile.Open(_file.PlainPath);
@@ -155,7 +155,10 @@ public sealed class CallbackTests : IClassFixture<SharedNode>, IDisposable
         using var plain = ReplicatedFile.Open(_file.PlainPath);
         const string Script =
             "CREATE TABLE n (a); INSERT INTO n VALUES (1), (2); CREATE INDEX i ON n (a); BEGIN; UPDATE n SET a = 3 WHERE a = 1; "
-            + "DELETE FROM n WHERE 0; DELETE FROM n WHERE a = 2 RETURNING a; ROLLBACK; SELECT * FROM n; DROP TABLE n";
+            + "DELETE FROM n WHERE 0; DELETE FROM n WHERE a = 2 RETURNING a; ROLLBACK; SELECT * FROM n; DROP TABLE n; "
+            + "PRAGMA foreign_keys = ON; CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p ON DELETE CASCADE); "
+            + "CREATE TRIGGER twice AFTER INSERT ON p BEGIN INSERT INTO c VALUES (new.id), (new.id);END; INSERT INTO p VALUES (1), (2); "
+            + "BEGIN; INSERT INTO p VALUES (3); DELETE FROM p WHERE id = 1; COMMIT; DROP TABLE p";
 
         Counts(_connection).Should().Equal(Counts(plain));
 
