@@ -521,6 +521,17 @@ internal sealed unsafe class Connection : IDisposable
         Authorizer.HasSeenSchemaStatement = Errors.MayLackStatistics = false;
     }
 
+    /// <summary>
+    /// Closes the virtual tables, but keeps the schema. Requires that no transaction is open. SQLite has no function for this alone, but
+    /// <c>sqlite3_close</c> begins with it, and then leaves the connection open if it has a statement.
+    /// </summary>
+    public void CloseVirtualTables()
+    {
+        using var keepsOpen = CreateInternal("SELECT 1");
+        _ = keepsOpen.Handle;
+        _ = Sqlite.sqlite3_close(_handle);
+    }
+
     /// <summary>Ends all running statements, including those of virtual tables, which must be closed.</summary>
     public void ResetStatements()
     {

@@ -53,10 +53,15 @@ internal static class ResultJson
     public static IReadOnlyList<string> KeysOf(IReadOnlyList<string> columns)
     {
         HashSet<string> taken = [.. columns];
-        HashSet<string> seen = [];
-        return taken.Count == columns.Count ? columns : [.. columns.Select(name => seen.Add(name) ? name : Rename(name))];
+        Dictionary<string, int> lastNumbers = [];
+        return taken.Count == columns.Count ? columns : [.. columns.Select(name => lastNumbers.TryAdd(name, 1) ? name : Rename(name))];
 
-        string Rename(string name) => Enumerable.Range(2, columns.Count).Select(number => $"{name}_{number}").First(taken.Add);
+        string Rename(string name)
+        {
+            var number = Enumerable.Range(lastNumbers[name] + 1, columns.Count).First(number => taken.Add($"{name}_{number}"));
+            lastNumbers[name] = number;
+            return $"{name}_{number}";
+        }
     }
 
     /// <summary>Writes the fields before the rows, and begins the array of rows.</summary>

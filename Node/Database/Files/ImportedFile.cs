@@ -539,7 +539,7 @@ internal sealed class ImportedFile
         }
 
         PlainSqlite.Run(connection, "PRAGMA writable_schema = RESET");
-        return PlainSqlite.Texts(connection, SchemaFault.Find) is [var fault, ..]
+        return PlainSqlite.Texts(connection, SchemaFault.Find(SchemaAddition.Everything)) is [var fault, ..]
             ? Refuse(FailureCode.BadRequest, SchemaFault.Explain(fault))
             : null;
 

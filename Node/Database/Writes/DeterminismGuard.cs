@@ -24,6 +24,7 @@ internal sealed class DeterminismGuard(Connection connection, WriterSchema schem
     // and some rollbacks do so without WriterSchema's knowledge.
     private readonly InternalStatement _useSchema = connection.KeepInternal("SELECT 1 FROM main.sqlite_master LIMIT 0");
     private int? _schemaGeneration;
+    private int _closeCount;
     private List<string> _unwatchedTables = [];
 
     // Whether sqlite_sequence has ever had a very high rowid; null until the first write. It stays true, because a rollback can bring the
@@ -101,11 +102,16 @@ internal sealed class DeterminismGuard(Connection connection, WriterSchema schem
     private void WatchVirtualTables()
     {
         _useSchema.Run();
-        if (_schemaGeneration != _useSchema.RecompileCount)
+        var isOtherSchema = _schemaGeneration != _useSchema.RecompileCount;
+        if (isOtherSchema)
         {
             _innerQueries.Forget();
+        }
+
+        if (isOtherSchema || _closeCount != schema.CloseCount)
+        {
             _unwatchedTables = [.. schema.VirtualTables.Fts5Tables];
-            _schemaGeneration = _useSchema.RecompileCount;
+            (_schemaGeneration, _closeCount) = (_useSchema.RecompileCount, schema.CloseCount);
         }
 
         if (_unwatchedTables.Count > 0)

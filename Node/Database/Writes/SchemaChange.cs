@@ -13,12 +13,16 @@ namespace DistDb.Node.Database.Writes;
 /// </summary>
 /// <param name="statement">The statement. It need not stay compiled.</param>
 /// <param name="isLegacyAlterTable">See <see cref="TransactionSettings.IsLegacyAlterTable"/>.</param>
+/// <param name="addition">The rows that the statement will add; null if it may change others.</param>
+/// <param name="mayKeepSchema">Whether SQLite's copy of the schema is right so far, and stays right if the statement has no effect.</param>
 internal sealed class SchemaChange(
     Connection connection,
     WriterSchema schema,
     DatabaseOptions options,
     PreparedStatement statement,
-    bool isLegacyAlterTable
+    bool isLegacyAlterTable,
+    SchemaAddition? addition,
+    bool mayKeepSchema
 )
 {
     /// <summary>
@@ -40,6 +44,9 @@ internal sealed class SchemaChange(
 
     private bool _hasChanged;
 
+    /// <summary>After <see cref="Check"/> has passed: whether SQLite need not read the schema again.</summary>
+    public bool KeepsSchema { get; private set; }
+
     private bool IsTemporary => statement.Kind == StatementKind.TemporarySchema;
 
     /// <summary>Whether a schema statement is <c>ANALYZE</c>. A database's first one is summarized as creating sqlite_stat1.</summary>
@@ -59,7 +66,13 @@ internal sealed class SchemaChange(
         }
 
         _hasChanged = _versionBefore != schema.ReadVersion(statement.Kind);
-        var failure = schema.CheckChange()
+        KeepsSchema = mayKeepSchema && (!_hasChanged || addition?.NeedsReload(connection) == false);
+        if (!KeepsSchema)
+        {
+            schema.OnChanging();
+        }
+
+        var failure = (KeepsSchema ? schema.CheckAddition(_hasChanged ? addition : null) : schema.CheckChange())
             ?? (_hasChanged ? Complete() : null)
             ?? PortableSchema.Check(connection, statement.Sql, statement.Summary.Table)
             ?? _alterTable?.Finish(schema.Reload);

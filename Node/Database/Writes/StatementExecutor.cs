@@ -150,7 +150,7 @@ internal sealed class StatementExecutor(
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public StatementOutcome Run(Statement statement, SeedOrdinals ordinals = default, RowObserver? observer = null)
     {
-        var run = new RunningStatement(statement, ordinals, observer, connection.LastInsertId);
+        var run = new RunningStatement(statement, ordinals, observer, connection.LastInsertId) { WasTainted = schema.IsTainted };
         connection.Counters.Values = statement.Counters ?? Counters;
         var changesBefore = connection.Changes;
         if (!TryRunSpecial(run) && cache.TryGet(statement.Sql, out var prepared, out run.Failure))
@@ -351,11 +351,25 @@ internal sealed class StatementExecutor(
             return unfinished;
         }
 
+        SchemaAddition? addition = null;
+        var mayKeepSchema = false;
         if (prepared.Kind.ChangesSchema())
         {
             connection.HasUsedTemporaryTables |= prepared.Kind == StatementKind.TemporarySchema;
-            schema.OnChanging(SchemaChange.IsAnalyze(prepared));
-            changes.OnSchemaChanging();
+            addition = SchemaAddition.Begin(connection, prepared.Sql);
+
+            // Other statements, such as ANALYZE, have an effect even if the schema's version stays the same.
+            mayKeepSchema = !run.WasTainted && new StatementShape(prepared.Sql).Verb is "CREATE" or "DROP" && schema.MayBeKept;
+            if (mayKeepSchema)
+            {
+                schema.IsTainted = true;
+            }
+            else
+            {
+                schema.OnChanging(SchemaChange.IsAnalyze(prepared));
+            }
+
+            changes.OnSchemaChanging(addition);
         }
 
         var virtualTables = schema.VirtualTables;
@@ -369,7 +383,9 @@ internal sealed class StatementExecutor(
             }
         }
 
-        run.SchemaChange = prepared.Kind.ChangesSchema() ? new(connection, schema, options, prepared, _settings.IsLegacyAlterTable) : null;
+        run.SchemaChange = prepared.Kind.ChangesSchema()
+            ? new(connection, schema, options, prepared, _settings.IsLegacyAlterTable, addition, mayKeepSchema)
+            : null;
         connection.WatchedRow = run is { InsertedTable: { } table, Statement.ExpectedKeys.Rowid: { } told } ? new(table, told) : null;
         var failure = _runner.Run(prepared, run.Statement.Parameters, Scope.CollectsRows, out run.Result, run.Observer)
             ?? _guard.End(prepared, Scope.Mode)
@@ -461,7 +477,11 @@ internal sealed class StatementExecutor(
         var result = run.Failure is null ? AddKeys(run, run.Result ?? new(0, connection.LastInsertId, null)) : null;
         if (run is { Failure: null, SchemaChange: { } change })
         {
-            if (schema.HasVirtualTables)
+            if (change.KeepsSchema)
+            {
+                schema.OnKept();
+            }
+            else if (schema.HasVirtualTables)
             {
                 // Virtual tables read the statistics and other tables' columns when they are opened. Without a reload, a replica that had
                 // not opened them before this statement would see the new values, and the leader the old values.
@@ -472,7 +492,7 @@ internal sealed class StatementExecutor(
             if (
                 Scope.Mode == ExecutionMode.Proposal
                 && run.Prepared!.Summary.Operation == "CREATE INDEX"
-                && StatisticsTable.Exists(connection)
+                && StoredTables.HasStatistics(connection)
             )
             {
                 // An index without statistics can displace a better one that has them.
@@ -506,7 +526,7 @@ internal sealed class StatementExecutor(
     /// <summary>Whether SQLite's copy of the schema, or a virtual table, may now be in a different state than on a replica.</summary>
     private bool MustForgetSchema(RunningStatement run) =>
         schema.IsTainted
-        || run.Prepared?.Kind.ChangesSchema() == true
+        || (run.Prepared?.Kind.ChangesSchema() == true && run is not { Failure: null, SchemaChange.KeepsSchema: true })
         || (run is { Failure: not null, Kind: InteractiveStatementKind.Write } && schema.HasWrittenVirtualTables)
         || (run.IsRollbackToSavepoint && (schema.IsChangedByWrite || schema.HasWrittenVirtualTables));
 
@@ -586,6 +606,7 @@ internal sealed class StatementExecutor(
         public PreparedStatement? Prepared;
         public SchemaChange? SchemaChange;
         public bool IsRollbackToSavepoint;
+        public bool WasTainted;
         public StatementResult? Result;
         public Failure? Failure;
 

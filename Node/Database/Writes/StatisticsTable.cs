@@ -2,6 +2,7 @@ using System.Globalization;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Engine;
+using DistDb.Node.Engine.Statements;
 
 namespace DistDb.Node.Database.Writes;
 
@@ -35,10 +36,6 @@ internal sealed class StatisticsTable(Connection connection, WriterSchema schema
 
     private const string ListedPrefix = "ANALYZE \"main\".";
 
-    /// <summary>Whether a database was ever analyzed.</summary>
-    public static bool Exists(Connection connection) =>
-        connection.ReadTexts("SELECT name FROM main.sqlite_schema WHERE name = 'sqlite_stat1'").Count > 0;
-
     /// <summary>
     /// Asks SQLite which tables it would analyze: those that lack statistics for an index, or have grown or shrunk tenfold. That needs the
     /// writer, although it changes nothing (findings/sqlite-optimize-debug-needs-writer.sh).
@@ -57,7 +54,7 @@ internal sealed class StatisticsTable(Connection connection, WriterSchema schema
             .ReadTexts("PRAGMA main.optimize(0x10003)")
             .Select(sql => new SqlTokens(sql[ListedPrefix.Length..]).Take().Text);
         List<string> tables = [.. listed.Where(table => !table.StartsWith(InternalSchema.Prefix, StringComparison.Ordinal))];
-        var hasAny = tables.Count > 0 && Exists(connection);
+        var hasAny = tables.Count > 0 && StoredTables.HasStatistics(connection);
         return
         [
             .. tables.SelectMany(table =>
@@ -86,7 +83,7 @@ internal sealed class StatisticsTable(Connection connection, WriterSchema schema
         Failure? AnalyzeOne(string name)
         {
             var rowCount = rules.HasGrowingSamples
-                ? Math.Clamp(Exists(connection) ? SampleOf(name) : 0, SampleMin, int.MaxValue)
+                ? Math.Clamp(StoredTables.HasStatistics(connection) ? SampleOf(name) : 0, SampleMin, int.MaxValue)
                 : FixedSample;
             connection.RunInternal($"PRAGMA analysis_limit = {rowCount}");
             return connection.RunForClient($"ANALYZE main.{SqlName.Quote(name)}");

@@ -2,6 +2,7 @@ using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Engine;
 using DistDb.Node.Engine.Changes;
+using DistDb.Node.Engine.Statements;
 
 namespace DistDb.Node.Database.Writes;
 
@@ -107,7 +108,7 @@ internal sealed class TableRepacker(Connection connection)
                 ? Copy("main.sqlite_sequence", ["rowid", "name", "seq"], $"temp.{InternalSchema.Prefix}counters")
                 : ([], []);
         List<(string, string[])> plan = [];
-        foreach (var table in ChangedTable.LoadAll(connection))
+        foreach (var table in ChangedTable.Load(connection, SchemaAddition.Everything))
         {
             var name = $"main.{SqlName.Quote(table.Name)}";
             if (FindColumns(table, name) is { } columns)

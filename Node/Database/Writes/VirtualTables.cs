@@ -45,6 +45,9 @@ internal sealed class VirtualTables
 
     public bool IsEmpty => _modules.Count == 0;
 
+    /// <summary>Whether opening these tables reads no definition but their own. FTS3, FTS4 and extensions may read others.</summary>
+    public bool AreSelfContained => _modules.Values.All(module => module is "fts5" or "rtree");
+
     /// <summary>Whether a virtual table may have the option <c>contentless_delete</c> of FTS5.</summary>
     public bool HasContentlessDelete(string table) => _contentless.Contains(table);
 

@@ -8,6 +8,9 @@ namespace DistDb.Node.Database.Writes;
 /// <summary>
 /// Keeps track of the schema while writes change it or are rolled back. It discards everything that was derived from the previous schema,
 /// and rejects definitions that could make later writes fail inside SQLite.
+/// <para>SQLite's copy of the schema must always equal the one that a restarted node would read from the file, so SQLite reads the schema
+/// again after each change. That takes as long as parsing all definitions. The exception is a <see cref="SchemaAddition"/>, for which
+/// SQLite has already parsed the new definitions in the same way.</para>
 /// </summary>
 /// <param name="changes">Holds the definitions of the changed tables.</param>
 /// <param name="foreignKeys">Whether the database enforces foreign keys.</param>
@@ -19,6 +22,8 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
 
     private VirtualTables? _virtualTables;
     private bool _isAnalyzedByWrite;
+    private bool _isAlteredByWrite;
+    private bool _isExtendedByWrite;
     private bool _hasWrittenContentless;
 
     /// <inheritdoc cref="DatabaseWriter.Fault"/>
@@ -39,11 +44,17 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     public bool IsChangedByEntry { get; private set; }
 
     /// <summary>Whether the current write has changed the schema, or SQLite's copy of it.</summary>
-    public bool IsChangedByWrite
-    {
-        get => field || IsTainted;
-        private set;
-    }
+    public bool IsChangedByWrite => _isAlteredByWrite || _isExtendedByWrite || IsTainted;
+
+    /// <summary>
+    /// Whether the schema can be kept after a <see cref="SchemaAddition"/>. Reading it again also closes the virtual tables, which the log's
+    /// effects depend on if those have unfinished work or know other tables. Temporary objects can hide names.
+    /// </summary>
+    public bool MayBeKept =>
+        !connection.HasUsedTemporaryTables && !HasWrittenVirtualTables && !_hasWrittenContentless && VirtualTables.AreSelfContained;
+
+    /// <summary>How often the virtual tables were closed while the schema was kept.</summary>
+    public int CloseCount { get; private set; }
 
     /// <summary>
     /// Whether a statement may have changed SQLite's copy of the schema, or a virtual table in memory, even if it has not changed the file.
@@ -64,7 +75,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     /// </summary>
     public void Check()
     {
-        Fault = FindFault() is { } found
+        Fault = FindFault(SchemaAddition.Everything) is { } found
             ? $"This database is read-only. {SchemaFault.Explain(found)} Restore a backup, or drop the database."
             : null;
         connection.EnforcesForeignKeys = foreignKeys && Fault is null;
@@ -78,8 +89,11 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     public void OnChanging(bool isAnalyze = false)
     {
         _isAnalyzedByWrite |= isAnalyze;
-        IsChangedByWrite = true;
+        _isAlteredByWrite = true;
     }
+
+    /// <summary>Notes that a statement has passed <see cref="CheckAddition"/> and all other checks, so SQLite's copy is right.</summary>
+    public void OnKept() => IsTainted = connection.Authorizer.HasSeenSchemaStatement = false;
 
     /// <summary>Notes that a statement is about to write to a virtual table.</summary>
     public void OnWritingVirtualTable(string name)
@@ -116,7 +130,26 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
         }
     }
 
-    /// <summary>Checks the schema after each schema statement.</summary>
+    /// <summary>Replaces <see cref="CheckChange"/> for a statement after which the schema is kept.</summary>
+    /// <param name="added">Null if the statement had no effect.</param>
+    /// <inheritdoc cref="CheckChange" path="/returns"/>
+    public Failure? CheckAddition(SchemaAddition? added)
+    {
+        _isExtendedByWrite = true;
+        if (added is not { } rows)
+        {
+            return null;
+        }
+
+        cache.Clear(rows);
+        changes.ForgetTables(rows);
+
+        // Until the commit, SQLite closes the virtual tables at any rollback to a savepoint.
+        _virtualTables?.OnClosed();
+        return FindFault(rows) is { } found ? new(FailureCode.Forbidden, SchemaFault.Explain(found)) : null;
+    }
+
+    /// <summary>Checks the schema after a schema statement.</summary>
     /// <returns>Why the statement is rejected, or null.</returns>
     public Failure? CheckChange()
     {
@@ -129,7 +162,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
         }
 
         // This must be next, because a savepoint makes virtual tables write to their shadow tables.
-        if (FindFault() is { } found)
+        if (FindFault(SchemaAddition.Everything) is { } found)
         {
             return new(FailureCode.Forbidden, SchemaFault.Explain(found));
         }
@@ -160,7 +193,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     public void ClearCaches()
     {
         cache.Clear();
-        changes.ForgetTables();
+        changes.ForgetTables(SchemaAddition.Everything);
         _virtualTables = null;
     }
 
@@ -182,9 +215,13 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
                 PublishStatistics();
             }
 
-            Forget();
+            if (!hasSucceeded || _isAlteredByWrite || IsTainted || !MayBeKept)
+            {
+                Forget();
+            }
+
             IsChangedByEntry = true;
-            IsChangedByWrite = _isAnalyzedByWrite = false;
+            _isAlteredByWrite = _isExtendedByWrite = _isAnalyzedByWrite = false;
         }
     }
 
@@ -195,8 +232,8 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     {
         if (IsChangedByWrite || HasWrittenVirtualTables)
         {
-            Forget();
-            IsChangedByWrite = _isAnalyzedByWrite = HasWrittenVirtualTables = false;
+            OnRolledBack();
+            HasWrittenVirtualTables = false;
         }
     }
 
@@ -205,8 +242,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     {
         if (!isCommitted && (IsChangedByEntry || IsChangedByWrite || HasWrittenVirtualTables))
         {
-            Forget();
-            IsChangedByWrite = _isAnalyzedByWrite = false;
+            OnRolledBack();
         }
 
         IsChangedByEntry = HasWrittenVirtualTables = false;
@@ -217,10 +253,36 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     {
         ClearCaches();
         connection.ForgetSchema();
-        IsTainted = _hasWrittenContentless = false;
+        IsTainted = false;
+        OnClosed();
+    }
+
+    /// <summary>Discards the state that a rollback does not restore. If only virtual tables have changed, the schema is still right.</summary>
+    private void OnRolledBack()
+    {
+        if (IsChangedByEntry || IsChangedByWrite || connection.InTransaction)
+        {
+            Forget();
+        }
+        else
+        {
+            // Compiled statements would keep using the closed tables.
+            cache.Clear(changed: null);
+            connection.CloseVirtualTables();
+            CloseCount++;
+            OnClosed();
+        }
+
+        _isAlteredByWrite = _isExtendedByWrite = _isAnalyzedByWrite = false;
+    }
+
+    private void OnClosed()
+    {
+        _virtualTables?.OnClosed();
+        _hasWrittenContentless = false;
         if (HasWrittenVirtualTables && !connection.InTransaction)
         {
-            // The tables are closed now. After an error, an extension may have left a statement running, which prevents savepoints.
+            // After an error, an extension may have left a statement running, which prevents savepoints.
             connection.ResetStatements();
         }
     }
@@ -233,9 +295,9 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     private void PublishStatistics() =>
         connection.EditSchema(FormattableString.Invariant($"PRAGMA schema_version = {unchecked((int)ReadVersion() + 1)}"));
 
-    private string? FindFault()
+    private string? FindFault(SchemaAddition rows)
     {
-        using var find = connection.CreateInternal(SchemaFault.Find);
+        using var find = connection.CreateInternal(SchemaFault.Find(rows));
         return find.Step() ? find.Text(0) : null;
     }
 }

@@ -2,6 +2,7 @@ using System.Runtime.InteropServices;
 using System.Text;
 using DistDb.Data.Core;
 using DistDb.Node.Engine.Native;
+using DistDb.Node.Engine.Statements;
 
 namespace DistDb.Node.Engine.Changes;
 
@@ -33,11 +34,13 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     private readonly nint _missingValue = connection.Sqlite.sqlite3_column_value(0, 0);
 
     private WriteHasher? _hasher;
+    private Func<string, bool>? _isUserTable;
     private WireWriter _buffer = new();
     private WireWriter _oldKey = new();
     private WireWriter _newKey = new();
     private readonly List<ChangedTable> _used = [];
-    private Dictionary<string, ChangedTable>? _tables;
+    private readonly Dictionary<string, ChangedTable> _tables = new(StringComparer.Ordinal);
+    private SchemaAddition? _unloaded = SchemaAddition.Everything;
     private byte[] _lastName = [];
     private ChangedTable? _last;
     private int _changeCount;
@@ -83,20 +86,13 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     /// <param name="isHashed">Whether to compute its hash. Operations and open interactive transactions need none.</param>
     public void BeginWrite(int ordinal, string? key, bool isHashed)
     {
-        (_hasher, _fault) = (isHashed ? new(connection) : null, 0);
+        (_hasher, _fault) = (isHashed ? new(connection, _isUserTable ??= name => LoadTables().ContainsKey(name)) : null, 0);
         (_ordinal, _key, _isWriteNoted) = (ordinal, key, false);
         _writeStart = _buffer.BytesWritten;
     }
 
-    /// <summary>Must be called before each schema statement.</summary>
-    /// <exception cref="StorageFailedException">The schema cannot be read.</exception>
-    public void OnSchemaChanging()
-    {
-        if (_hasher is { ChangesSchema: false })
-        {
-            _hasher.SubtractSchema(LoadTables().ContainsKey);
-        }
-    }
+    /// <inheritdoc cref="WriteHasher.OnSchemaChanging"/>
+    public void OnSchemaChanging(SchemaAddition? addition) => _hasher?.OnSchemaChanging(addition);
 
     /// <summary>Returns the hash of a write that has succeeded and flushed its virtual tables; 0 if it is not hashed.</summary>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
@@ -104,11 +100,6 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     {
         Check();
         (var hasher, _hasher) = (_hasher, null);
-        if (hasher is { ChangesSchema: true })
-        {
-            hasher.AddSchema(LoadTables().ContainsKey);
-        }
-
         return hasher?.Finish() ?? 0;
     }
 
@@ -138,12 +129,15 @@ internal sealed unsafe class ChangeCapture(Connection connection)
         _changeCount -= count;
     }
 
-    /// <summary>Discards the cached table definitions, because the schema was changed or rolled back.</summary>
-    public void ForgetTables()
+    /// <summary>Discards the cached definitions of some tables, because the schema was changed or rolled back.</summary>
+    public void ForgetTables(SchemaAddition rows)
     {
-        _tables = null;
-        _lastName = [];
-        _last = null;
+        if (rows == SchemaAddition.Everything)
+        {
+            _tables.Clear();
+        }
+
+        (_unloaded, _lastName, _last) = (_unloaded?.After < rows.After ? _unloaded : rows, [], null);
     }
 
     /// <summary>Loads missing table definitions, because SQLite cannot be queried during a statement.</summary>
@@ -265,15 +259,27 @@ internal sealed unsafe class ChangeCapture(Connection connection)
         }
     }
 
-    private Dictionary<string, ChangedTable> LoadTables() =>
-        _tables ??= ChangedTableCache.Get(connection).ToDictionary(t => t.Name, StringComparer.Ordinal);
+    private Dictionary<string, ChangedTable> LoadTables()
+    {
+        if (_unloaded is { } rows)
+        {
+            foreach (var table in ChangedTable.Load(connection, rows))
+            {
+                _tables[table.Name] = table;
+            }
+
+            _unloaded = null;
+        }
+
+        return _tables;
+    }
 
     /// <summary>Null if it is not a user's table.</summary>
     private ChangedTable? FindTable(ReadOnlySpan<byte> name)
     {
         if (!name.SequenceEqual(_lastName))
         {
-            _last = _tables!.GetValueOrDefault(Encoding.UTF8.GetString(name));
+            _last = _tables.GetValueOrDefault(Encoding.UTF8.GetString(name));
             _lastName = name.ToArray();
         }
 

@@ -52,24 +52,33 @@ internal sealed class ChangedTable
     /// <summary>Returns the same definition for another connection.</summary>
     public ChangedTable Copy() => (ChangedTable)MemberwiseClone();
 
-    /// <summary>Loads all user tables. Excludes SQLite's internal tables, those of virtual tables, and the cluster's.</summary>
+    /// <summary>Loads user tables. Excludes SQLite's internal tables, those of virtual tables, and the cluster's.</summary>
     /// <exception cref="StorageFailedException">The schema cannot be read.</exception>
-    public static List<ChangedTable> LoadAll(Connection connection)
+    public static List<ChangedTable> Load(Connection connection, SchemaAddition rows)
     {
-        using var list = connection.CreateInternal($"{StoredTables.All} AND name NOT IN ({StoredTables.UndeclaredShadows})");
-        var names = list.ReadAll(row => (Name: row.Text(0), HasRowid: row.Integer(1) == 0)).FindAll(table => !IsInternal(table.Name));
-        var virtualTables = connection.ReadTexts("SELECT name || '_' FROM main.sqlite_master WHERE type = 'table' AND rootpage = 0");
-        names.RemoveAll(t =>
+        using var list = connection.CreateInternal(
+            $"""
+            SELECT name, sql FROM main.sqlite_master WHERE rowid > ?1 AND type = 'table' AND rootpage <> 0
+                AND (name NOT GLOB '*_vector_chunks*' OR name NOT IN ({StoredTables.UndeclaredShadows}))
+            """
+        );
+        var tables = list.Bind(1, rows.After).ReadAll(row => (Name: row.Text(0), Sql: row.Text(1))).FindAll(t => !IsInternal(t.Name));
+        var virtualTables = connection.ReadTexts("SELECT name || '_' FROM main.sqlite_master WHERE rootpage = 0 AND type = 'table'");
+        tables.RemoveAll(t =>
             virtualTables.Exists(v => t.Name.StartsWith(v, StringComparison.OrdinalIgnoreCase)) && StoredTables.IsShadow(connection, t.Name)
         );
         using var columns = connection.CreateInternal("SELECT name, type, pk, hidden, dflt_value FROM temp.pragma_table_xinfo(?1)");
 
         // If the primary key is not the rowid, it has an index. The type is not enough: INTEGER PRIMARY KEY DESC is not the rowid.
-        using var keyIndex = connection.CreateInternal("SELECT 1 FROM temp.pragma_index_list(?1) WHERE origin = 'pk'");
-        return names.ConvertAll(t => Load(connection, t.Name, t.HasRowid, columns, keyIndex));
+        using var keys = connection.CreateInternal(
+            """
+            SELECT NOT EXISTS (SELECT 1 FROM temp.pragma_index_info(?1)), EXISTS (SELECT 1 FROM temp.pragma_index_list(?1) WHERE origin = 'pk')
+            """
+        );
+        return tables.ConvertAll(t => ChangedTableCache.Get(connection.Library, t.Name, t.Sql, () => Load(t.Name, t.Sql, columns, keys)));
     }
 
-    private static ChangedTable Load(Connection connection, string name, bool hasRowid, InternalStatement list, InternalStatement keyIndex)
+    private static ChangedTable Load(string name, string sql, InternalStatement list, InternalStatement keys)
     {
         // 2 is a virtual generated column.
         var all = list.Bind(1, name)
@@ -82,8 +91,7 @@ internal sealed class ChangedTable
                     Default: row.Text(4)
                 )
             );
-        var hasKeyIndex = keyIndex.Bind(1, name).Step();
-        keyIndex.Reset();
+        var (hasRowid, hasKeyIndex) = keys.Bind(1, name).ReadAll(row => (row.Integer(0) == 1, row.Integer(1) == 1))[0];
         var keyCount = all.Count(c => c.KeyPosition > 0);
         var rowidColumn = hasRowid && keyCount == 1 && !hasKeyIndex ? all.FindIndex(c => c.KeyPosition > 0) : -1;
         List<Column> columns = [];
@@ -103,7 +111,7 @@ internal sealed class ChangedTable
                 key[keyPosition] = columns.Count;
             }
 
-            var affinity = type == "ANY" && IsStrict(connection, name) ? Affinity.Blob : Affinities.Of(type);
+            var affinity = type == "ANY" && IsStrict(sql) ? Affinity.Blob : Affinities.Of(type);
             columns.Add(
                 new(column, affinity == Affinity.Real, IsRowid: i == rowidColumn)
                 {
@@ -117,9 +125,9 @@ internal sealed class ChangedTable
         return new(name, hasRowid, rowidName, [.. columns], [.. key.Values]);
     }
 
-    private static bool IsStrict(Connection connection, string table)
+    private static bool IsStrict(string sql)
     {
-        var tokens = new SqlTokens(connection.ReadTexts("SELECT sql FROM main.sqlite_master WHERE type = 'table' AND name = ?1", table)[0]);
+        var tokens = new SqlTokens(sql);
         tokens.TakeList();
         return tokens.SkipPast("STRICT");
     }

@@ -1,62 +1,33 @@
 using System.Collections.Concurrent;
-using System.Security.Cryptography;
-using DistDb.Data.Core;
 
 namespace DistDb.Node.Engine.Changes;
 
 /// <summary>
-/// Shares the definitions of tables between databases with the same schema, which is typical for tenants. Loading them takes longer than
-/// all the rest of a database's first write. When the cache is full, it is cleared. Thread safe.
+/// Keeps the definitions of tables by their SQL. Loading them takes longer than all the rest of a schema statement, or of a database's first
+/// write, and tenants usually have the same ones. When the cache is full, it is cleared. Thread safe.
 /// </summary>
 internal static class ChangedTableCache
 {
-    /// <summary>The size of all schemas in the cache. Their definitions take a few times as much.</summary>
-    private const int SchemaBytesMax = 2 << 20;
+    /// <summary>The characters of all SQL in the cache. The definitions take a few times as many bytes.</summary>
+    private const int LengthMax = 2 << 20;
 
-    private static readonly ConcurrentDictionary<(SqliteLibrary Library, string Hash), List<ChangedTable>> _tables = [];
-    private static int _schemaBytes;
+    private static readonly ConcurrentDictionary<(SqliteLibrary Library, string Name, string Sql), ChangedTable> _tables = [];
+    private static int _length;
 
-    /// <inheritdoc cref="ChangedTable.LoadAll"/>
-    public static IEnumerable<ChangedTable> Get(Connection connection)
+    /// <summary>Returns a copy of a table's definition.</summary>
+    /// <param name="load">Loads the definition if it is not in the cache.</param>
+    public static ChangedTable Get(SqliteLibrary library, string name, string sql, Func<ChangedTable> load)
     {
-        if (ReadSchema(connection) is not { } schema)
+        if (!_tables.TryGetValue((library, name, sql), out var table))
         {
-            return ChangedTable.LoadAll(connection);
-        }
-
-        var key = (connection.Library, Convert.ToBase64String(SHA256.HashData(schema.Written.Span)));
-        if (!_tables.TryGetValue(key, out var tables))
-        {
-            tables = ChangedTable.LoadAll(connection);
-            if (_tables.TryAdd(key, tables) && Interlocked.Add(ref _schemaBytes, schema.BytesWritten) > SchemaBytesMax)
+            table = load();
+            if (_tables.TryAdd((library, name, sql), table) && Interlocked.Add(ref _length, sql.Length) > LengthMax)
             {
-                _schemaBytes = 0;
+                _length = 0;
                 _tables.Clear();
             }
         }
 
-        return tables.Select(table => table.Copy());
-    }
-
-    /// <summary>
-    /// Returns the part of the schema that the definitions depend on. Null if it is too large, or if there are virtual tables, because
-    /// their modules decide which tables belong to them.
-    /// </summary>
-    private static WireWriter? ReadSchema(Connection connection)
-    {
-        var schema = new WireWriter();
-        using var tables = connection.CreateInternal("SELECT name, sql, rootpage FROM main.sqlite_master WHERE type = 'table'");
-        while (tables.Step())
-        {
-            if (tables.Integer(2) == 0 || schema.BytesWritten > SchemaBytesMax / 4)
-            {
-                return null;
-            }
-
-            schema.WriteBytes(tables.Blob(0));
-            schema.WriteBytes(tables.Blob(1));
-        }
-
-        return schema;
+        return table.Copy();
     }
 }

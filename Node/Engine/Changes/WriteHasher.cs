@@ -14,7 +14,8 @@ namespace DistDb.Node.Engine.Changes;
 /// row twice.
 /// </para>
 /// </summary>
-internal sealed unsafe class WriteHasher(Connection connection)
+/// <param name="isUserTable">Whether a table is neither internal nor a shadow table.</param>
+internal sealed unsafe class WriteHasher(Connection connection, Func<string, bool> isUserTable)
 {
     /// <summary>Odd, so that the multiplication loses no bits.</summary>
     private const ulong Multiplier = 0x9e3779b97f4a7c15;
@@ -25,8 +26,8 @@ internal sealed unsafe class WriteHasher(Connection connection)
     private ulong _sequence;
     private ulong _sum;
 
-    /// <summary>Whether <see cref="SubtractSchema"/> was called, so that <see cref="AddSchema"/> must follow.</summary>
-    public bool ChangesSchema { get; private set; }
+    // The rows of the schema that Finish must add: the new ones, or all after the old ones were subtracted.
+    private SchemaAddition? _changedSchema;
 
     /// <summary>Adds a change of a user's table. SQLite reports an extension's change in place as a deletion.</summary>
     /// <param name="row">Its key and new values, in the format of <see cref="ChangeBatch"/>.</param>
@@ -50,17 +51,23 @@ internal sealed unsafe class WriteHasher(Connection connection)
         return code != Sqlite3.Ok || kind == ChangeKind.Delete ? code : AddInnerValues(table, newRowid, isOld: false);
     }
 
-    /// <summary>Must be called before the write's first schema statement.</summary>
-    /// <param name="isUserTable">Whether a table is neither internal nor a shadow table.</param>
+    /// <summary>Must be called before each schema statement.</summary>
+    /// <param name="addition">Null if the statement may change existing definitions.</param>
     /// <exception cref="StorageFailedException">The schema cannot be read.</exception>
-    public void SubtractSchema(Func<string, bool> isUserTable) => (_sum, ChangesSchema) = (_sum - SumSchema(isUserTable), true);
+    public void OnSchemaChanging(SchemaAddition? addition)
+    {
+        if (addition is null && _changedSchema != SchemaAddition.Everything)
+        {
+            _sum += (_changedSchema is { } added ? SumSchema(added) : 0) - SumSchema(SchemaAddition.Everything);
+            _changedSchema = SchemaAddition.Everything;
+        }
 
-    /// <summary>Must be called after a write that <see cref="ChangesSchema"/>.</summary>
-    /// <inheritdoc cref="SubtractSchema"/>
-    public void AddSchema(Func<string, bool> isUserTable) => _sum += SumSchema(isUserTable);
+        _changedSchema ??= addition;
+    }
 
     /// <summary>Returns the hash; 0 if nothing was changed. The virtual tables must have written their cached data.</summary>
-    public ulong Finish() => Combine(_sequence, _sum);
+    /// <exception cref="StorageFailedException">The schema cannot be read.</exception>
+    public ulong Finish() => Combine(_sequence, _sum + (_changedSchema is { } rows ? SumSchema(rows) : 0));
 
     private static ulong Combine(ulong hash, ulong next) => (BitOperations.RotateLeft(hash, 29) ^ next) * Multiplier;
 
@@ -88,15 +95,19 @@ internal sealed unsafe class WriteHasher(Connection connection)
     /// A restore must get the same sum from a backup. A backup has different root pages and rowids, and SQLite has executed its definitions
     /// again, which can remove a trailing semicolon from a comment.
     /// </summary>
-    private ulong SumSchema(Func<string, bool> isUserTable) =>
-        SumRows("SELECT name, type = 'table' AND rootpage <> 0, rtrim(sql, ';') FROM main.sqlite_master WHERE sql IS NOT NULL", row =>
-            row.Integer(1) == 1 ? isUserTable(row.Text(0)) : !ChangedTable.IsInternal(row.Text(0))
-        )
-        + (HasStatistics() ? SumRows($"SELECT tbl, idx, stat FROM main.sqlite_stat1 WHERE {SchemaListing.IsOfUser("tbl")}") : 0)
-        + Combine(SumRows("PRAGMA main.user_version"), SumRows("PRAGMA main.application_id"));
+    private ulong SumSchema(SchemaAddition rows) =>
+        SumRows(
+            "SELECT name, type = 'table' AND rootpage <> 0, rtrim(sql, ';') FROM main.sqlite_master "
+                + FormattableString.Invariant($"WHERE rowid > {rows.After} AND sql IS NOT NULL"),
+            row => row.Integer(1) == 1 ? isUserTable(row.Text(0)) : !ChangedTable.IsInternal(row.Text(0))
+        ) + (rows == SchemaAddition.Everything ? SumSettings() : 0);
 
-    private bool HasStatistics() =>
-        connection.ReadTexts("SELECT name FROM main.sqlite_master WHERE type = 'table' AND name = 'sqlite_stat1'").Count > 0;
+    private ulong SumSettings() =>
+        (
+            StoredTables.HasStatistics(connection)
+                ? SumRows($"SELECT tbl, idx, stat FROM main.sqlite_stat1 WHERE {SchemaListing.IsOfUser("tbl")}")
+                : 0
+        ) + Combine(SumRows("PRAGMA main.user_version"), SumRows("PRAGMA main.application_id"));
 
     private ulong SumRows(string sql, Func<InternalStatement, bool>? isIncluded = null)
     {

@@ -53,6 +53,7 @@ internal sealed unsafe class Sqlite3(nint library)
     public readonly delegate* unmanaged<byte*, nint> sqlite3_database_file_object = (delegate* unmanaged<byte*, nint>)Export(library);
     public readonly delegate* unmanaged<nint, int> sqlite3_db_release_memory = (delegate* unmanaged<nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, int> sqlite3_db_cacheflush = (delegate* unmanaged<nint, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int> sqlite3_close = (delegate* unmanaged<nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, int> sqlite3_close_v2 = (delegate* unmanaged<nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, void> sqlite3_interrupt = (delegate* unmanaged<nint, void>)Export(library);
 

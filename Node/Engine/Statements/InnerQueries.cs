@@ -78,7 +78,7 @@ internal sealed unsafe class InnerQueries(Connection connection)
     {
         _allowed.Clear();
         _allowedLength = 0;
-        _openedTables.Forget();
+        _openedTables.Forget(SchemaAddition.Everything);
     }
 
     [UnmanagedCallersOnly]

@@ -25,14 +25,23 @@ internal sealed unsafe partial class OpenedTables(Connection connection)
     private const string TemporaryPagesRefusal =
         "A write cannot use the column rootpage of the temporary schema: it may differ between replicas. Nothing was changed.";
 
-    private HashSet<string>? _namesInSchema;
+    private readonly HashSet<string> _namesInSchema = [];
+    private SchemaAddition? _unread = SchemaAddition.Everything;
 
     /// <summary>Whether a view, a trigger or a virtual table may lead to a table that the current statement must not read.</summary>
     public bool MayReachForbiddenTable() =>
-        ReadSchema() != Sqlite3.Ok || (_namesInSchema!.Count > 0 && _namesInSchema.Any(name => FindRefusal(name) is not null));
+        ReadSchema() != Sqlite3.Ok || (_namesInSchema.Count > 0 && _namesInSchema.Any(name => FindRefusal(name) is not null));
 
-    /// <summary>Must be called after the schema has changed.</summary>
-    public void Forget() => _namesInSchema = null;
+    /// <summary>Must be called after rows of the schema have changed.</summary>
+    public void Forget(SchemaAddition rows)
+    {
+        if (rows == SchemaAddition.Everything)
+        {
+            _namesInSchema.Clear();
+        }
+
+        _unread = _unread?.After < rows.After ? _unread : rows;
+    }
 
     /// <summary>Checks a statement that SQLite can compile, without executing it. Another statement may be running.</summary>
     /// <returns>Why the statement is refused, or null.</returns>
@@ -40,7 +49,7 @@ internal sealed unsafe partial class OpenedTables(Connection connection)
     public Failure? Check(string sql)
     {
         var (refusal, code) = ((string?)null, ReadSchema());
-        if (code == Sqlite3.Ok && (_namesInSchema!.Count > 0 || ReservedName().IsMatch(sql)) && PartToCheck(sql) is { } part)
+        if (code == Sqlite3.Ok && (_namesInSchema.Count > 0 || ReservedName().IsMatch(sql)) && PartToCheck(sql) is { } part)
         {
             code = FindForbidden(_namesInSchema.Union(NamesIn(sql)), out var forbidden);
             code = code == Sqlite3.Ok && forbidden.Count > 0 ? FindOpened(sql, part, forbidden, out refusal) : code;
@@ -90,17 +99,19 @@ internal sealed unsafe partial class OpenedTables(Connection connection)
 
     private int ReadSchema()
     {
-        if (_namesInSchema is not null)
+        if (_unread is not { After: var after })
         {
             return Sqlite3.Ok;
         }
 
-        HashSet<string> names = [];
         var temporary = connection.HasUsedTemporaryTables ? " UNION ALL SELECT sql FROM sqlite_temp_master" : "";
-        var code = Query($"SELECT sql FROM main.sqlite_master WHERE {SchemaListing.IsOfUser("tbl_name")}{temporary}", row =>
-            names.UnionWith(NamesIn(row.Text(0)))
+        var code = Query(
+            FormattableString.Invariant(
+                $"SELECT sql FROM main.sqlite_master WHERE rowid > {after} AND {SchemaListing.IsOfUser("tbl_name")}{temporary}"
+            ),
+            row => _namesInSchema.UnionWith(NamesIn(row.Text(0)))
         );
-        _namesInSchema = code == Sqlite3.Ok ? names : null;
+        _unread = code == Sqlite3.Ok ? null : _unread;
         return code;
     }
 

@@ -75,7 +75,11 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
     }
 
     /// <summary>Removes all statements, because their kind may depend on the previous schema. None may be in use.</summary>
-    public void Clear()
+    public void Clear() => Clear(SchemaAddition.Everything);
+
+    /// <inheritdoc cref="Clear()"/>
+    /// <param name="changed">The rows of the schema that have changed, or null.</param>
+    public void Clear(SchemaAddition? changed)
     {
         foreach (var (_, statement, _) in _recent)
         {
@@ -85,7 +89,10 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
         _recent.Clear();
         _bySql.Clear();
         _bytes = 0;
-        _openedTables.Forget();
+        if (changed is { } rows)
+        {
+            _openedTables.Forget(rows);
+        }
     }
 
     public void Dispose() => Clear();

@@ -32,15 +32,17 @@ internal static class StoredTables
     /// <summary>Selects the possible names of the shadow tables of SQLite's own modules.</summary>
     public const string ShadowNames = """
         SELECT v.name || '_' || s.value AS name
-        FROM (VALUES
+        FROM sqlite_master AS v CROSS JOIN (VALUES
             ('fts3', '["content","docsize","segdir","segments","stat"]'),
             ('fts4', '["content","docsize","segdir","segments","stat"]'),
             ('fts5', '["config","content","data","docsize","idx"]'),
             ('rtree', '["node","parent","rowid"]'),
-            ('geopoly', '["node","parent","rowid"]')) AS m
-        JOIN sqlite_master AS v ON v.type = 'table' AND v.rootpage = 0 AND v.sql LIKE '%' || m.column1 || '%',
-            temp.json_each(m.column2) AS s
+            ('geopoly', '["node","parent","rowid"]')) AS m CROSS JOIN temp.json_each(m.column2) AS s
+        WHERE v.rootpage = 0 AND v.type = 'table' AND v.sql LIKE '%' || m.column1 || '%'
         """;
+
+    /// <summary>Whether the database was ever analyzed. Compiling a query is faster than searching a large schema.</summary>
+    public static bool HasStatistics(Connection connection) => connection.FindCompileError("SELECT 1 FROM main.sqlite_stat1") is null;
 
     /// <summary>
     /// Whether a module declares a table as its own, so that SQLite reserves its name. Does not use <c>pragma_table_list</c>, which

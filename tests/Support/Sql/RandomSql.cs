@@ -4,7 +4,8 @@ namespace DistDb.Tests.Support.Sql;
 /// Random statements whose results could depend on what a connection has seen before: joins without an order, statistics, views, triggers,
 /// virtual tables and odd schemas. They use few names, so most are valid. All tables and views have the columns <c>a</c> and <c>b</c>.
 /// </summary>
-internal sealed class RandomSql(Random random)
+/// <param name="isGrowing">Whether to prefer the statements after which the writer keeps its copy of the schema.</param>
+internal sealed class RandomSql(Random random, bool isGrowing = false)
 {
     private static readonly string[] _tables = ["t0", "t1", "t2", "t3"];
     private static readonly string[] _virtualTables = ["f0", "f1", "f2"];
@@ -17,7 +18,8 @@ internal sealed class RandomSql(Random random)
         .. random.GetItems<int>([0, 0, 10, 14, 16, 18], 3).Append(0).SelectMany(kind => Enumerable.Repeat(kind, 12)),
     ];
 
-    private string Table => Any(_tables);
+    private string Table => isGrowing && random.Next(3) == 0 ? NewTable : Any(_tables);
+    private string NewTable => $"n{random.Next(6)}";
     private string VirtualTable => Any(_virtualTables);
     private string View => Any(_views);
     private string Target => Any(Table, Table, VirtualTable);
@@ -36,7 +38,7 @@ internal sealed class RandomSql(Random random)
             .. _virtualTables.Select(CreateVirtualTable),
             .. _tables.Concat(_virtualTables).Select(InsertValues),
             .. _views.Select(CreateView),
-            Any("ANALYZE", "ANALYZE", "REINDEX"),
+            Any("ANALYZE", isGrowing ? "ANALYZE t0" : "ANALYZE", "REINDEX"),
         ];
 
     /// <summary>A statement of any kind.</summary>
@@ -54,6 +56,7 @@ internal sealed class RandomSql(Random random)
     public string SchemaChange() =>
         random.Next(20) switch
         {
+            _ when isGrowing && random.Next(3) > 0 => Addition(),
             < 4 or >= 16 => CreateIndex(),
             < 6 => Any("ANALYZE", $"ANALYZE {Table}"),
             < 8 => Any(CreateTable(Table), CreateVirtualTable(VirtualTable), CreateView(View)),
@@ -76,6 +79,19 @@ internal sealed class RandomSql(Random random)
             ),
             _ => Any("VACUUM", "REINDEX", $"PRAGMA user_version = {Number}", $"ALTER TABLE {VirtualTable} RENAME TO {VirtualTable}"),
         };
+
+    private string Addition() =>
+        Any(
+            CreateTable(NewTable),
+            CreateTable($"IF NOT EXISTS {Table}"),
+            $"CREATE TABLE {NewTable}(a REFERENCES {Table}(a) ON DELETE CASCADE, b)",
+            $"CREATE TABLE {NewTable}(a, b, FOREIGN KEY (a, b) REFERENCES {Table}(a, b) ON DELETE SET NULL)",
+            $"CREATE TABLE c{Number} AS {Query()}",
+            CreateIndex(),
+            CreateIndex().Replace(" INDEX ", " INDEX IF NOT EXISTS ", StringComparison.Ordinal),
+            $"CREATE TRIGGER g{Number} AFTER {Any("INSERT", "DELETE")} ON {Table} BEGIN {InsertValues(Target)}; END",
+            Any(CreateView($"IF NOT EXISTS {View}"), $"DROP TABLE IF EXISTS {NewTable}", $"ALTER TABLE {NewTable} RENAME TO {NewTable}")
+        );
 
     private string RowWrite()
     {
@@ -152,12 +168,16 @@ internal sealed class RandomSql(Random random)
     private string CreateVirtualTable(string name) =>
         $"CREATE VIRTUAL TABLE {name} USING "
         + Any(
-            "fts3(a, b)",
-            "fts4(a, b)",
+            isGrowing ? "fts5(a, b)" : "fts3(a, b)",
+            isGrowing ? "fts5(a, b, detail=column)" : "fts4(a, b)",
             "fts5(a, b)",
             "fts5(a, b, prefix=1)",
             "rtree(id, low, a, +b)",
-            Any($"fts4(content={Table})", $"fts5(a, b, content={Table})", "fts5(a, b, content='', contentless_delete=1)")
+            Any(
+                isGrowing ? "fts5(a, b)" : $"fts4(content={Table})",
+                $"fts5(a, b, content={Table})",
+                "fts5(a, b, content='', contentless_delete=1)"
+            )
         );
 
     private string CreateIndex() =>

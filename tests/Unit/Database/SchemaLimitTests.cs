@@ -132,8 +132,8 @@ public sealed class SchemaLimitTests : IDisposable
     [Fact]
     public unsafe void Write_is_rejected_if_an_internal_statement_fails()
     {
-        // The statement that fails reads the table's columns. With a virtual table, they never come from ChangedTableCache.
-        _db.Do("CREATE VIRTUAL TABLE v USING rtree(id, low, high)", "CREATE TABLE t(a)");
+        // The statement that fails lists the tables.
+        _db.Do("CREATE TABLE t(a)");
         _db.Restart();
         var connection = ConnectionOf(_db.Writer);
         var max = connection.Sqlite.sqlite3_limit(connection.Handle, LimitVariableNumber, 0);

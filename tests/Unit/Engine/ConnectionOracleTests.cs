@@ -45,9 +45,35 @@ public sealed class ConnectionOracleTests : IDisposable
 
     [Theory]
     [MemberData(nameof(Seeds))]
-    public void Content_depends_only_on_the_log(int seed)
+    public void Content_depends_only_on_the_log(int seed) => Run(seed, isGrowing: false);
+
+    [Theory]
+    [MemberData(nameof(Seeds))]
+    public void Content_depends_only_on_the_log_while_the_schema_grows(int seed) => Run(seed, isGrowing: true);
+
+    /// <summary>Each script ends with a write whose effect would differ if the leader had kept its copy of the schema.</summary>
+    [Theory]
+    [InlineData(
+        "CREATE TABLE t (a); CREATE TABLE u (a); CREATE TABLE pairs (t, u); INSERT INTO t VALUES (1), (2); "
+            + "INSERT INTO u VALUES (1), (2), (3), (4), (5), (6), (7), (8); ANALYZE; ALTER TABLE t RENAME TO old; CREATE TABLE t (a); "
+            + "INSERT INTO t VALUES (1), (2); INSERT INTO pairs SELECT * FROM u, t"
+    )]
+    [InlineData(
+        "CREATE VIEW v AS SELECT * FROM json_each; CREATE TABLE before AS SELECT * FROM v; "
+            + "CREATE TABLE json_each (a); CREATE TABLE after AS SELECT * FROM v"
+    )]
+    public void New_table_can_change_what_SQLite_knows_about_others(string script)
     {
-        _sql = new(_random = new(seed));
+        _random = new(0);
+        foreach (var sql in script.Split("; "))
+        {
+            Append(entry => Execute(entry, Command(sql), _master).Should().BeNull(), mayRollBack: false);
+        }
+    }
+
+    private void Run(int seed, bool isGrowing)
+    {
+        _sql = new(_random = new(seed), isGrowing);
         try
         {
             Append(entry =>
@@ -81,18 +107,18 @@ public sealed class ConnectionOracleTests : IDisposable
     }
 
     /// <summary>Commits an entry on all writers, and compares them.</summary>
-    private void Append(Action<LeaderEntry> execute)
+    private void Append(Action<LeaderEntry> execute, bool mayRollBack = true)
     {
         var context = _leader.NextEntry();
         _history.Add($"-- entry {context.Index}");
         var entry = new LeaderEntry(_leader.Writer, context);
         execute(entry);
-        if (_random.Next(6) == 0 && _leader.Writer.MayShareCommit)
+        if (mayRollBack && _random.Next(6) == 0 && _leader.Writer.MayShareCommit)
         {
             Transact();
         }
 
-        if (entry.Writes.Count == 0 || (context.Index > 1 && _random.Next(10) == 0))
+        if (entry.Writes.Count == 0 || (mayRollBack && context.Index > 1 && _random.Next(10) == 0))
         {
             _history.Add("-- rolled back");
             _leader.Writer.Rollback();
