@@ -32,7 +32,6 @@ bar() { # label name workload clients system
   bar "TPC-B, 16 callers" bridge tpcb 16 postgresql
   heading "PostgreSQL; both as local servers, from C#"
   bar "reads by key, 64 callers" provider key 64 postgresql
-  bar "the same with the optional multiplexing of Npgsql" provider key 64 "postgresql, multiplexing"
   bar "reads by key, 1 caller" provider key-alone 1 postgresql
   bar "inserts, 64 callers" provider insert 64 postgresql
   bar "large result" provider rows 1 postgresql
@@ -50,7 +49,7 @@ set output "docs/images/speed.svg"
 set xlabel "DistDb's rate divided by the other system's"
 set logscale x
 set xrange [0.08:900]
-set yrange [15.7:-0.7]
+set yrange [14.7:-0.7]
 set border 1
 set tics nomirror
 set ytics scale 0

@@ -14,7 +14,7 @@ internal sealed record ProviderCase(string Name, Application Application, int Ca
     /// <summary>All cases.</summary>
     public static IReadOnlyList<ProviderCase> All { get; } =
     [
-        new("key", _keyRead, Callers: 64) { HasMultiplexing = true },
+        new("key", _keyRead, Callers: 64) { HasLocalReads = true },
         new("key-alone", _keyRead, Callers: 1) { HasLocalReads = true },
         new("ef-row", new EntityRead(), Callers: 16) { HasLocalReads = true },
         new("rows", _largeResult, Callers: 1),
@@ -29,7 +29,4 @@ internal sealed record ProviderCase(string Name, Application Application, int Ca
 
     /// <summary>Whether DistDb is also measured with <c>local</c> reads, which shows the cost of the default, <c>leased</c>.</summary>
     public bool HasLocalReads { get; init; }
-
-    /// <summary>Whether PostgreSQL is also measured with Npgsql's <c>Multiplexing</c>. It implies <see cref="HasLocalReads"/>.</summary>
-    public bool HasMultiplexing { get; init; }
 }

@@ -35,7 +35,6 @@ internal sealed class ProviderComparison(IReadOnlyList<ProviderCase> cases, Comp
         var local = Target.DistDb(distDb, ports, BeginMode.Immediate, readsLocally: true);
         var embedded = node is null ? null : Target.Embedded(node.CreateDataSource("main"));
         var pooled = Target.Postgres(postgres, postgres.PrimaryPort);
-        var multiplexed = Target.Postgres(postgres, postgres.PrimaryPort, isMultiplexed: true);
         (string Name, Load Load)[] lines =
         [
             .. from one in cases from target in TargetsOf(one) select (one.Name, new Load(one.Application, one.Callers, target)),
@@ -47,7 +46,6 @@ internal sealed class ProviderComparison(IReadOnlyList<ProviderCase> cases, Comp
             one switch
             {
                 { IsEmbedded: true } => [embedded!, pooled],
-                { HasMultiplexing: true } => [cluster, local, pooled, multiplexed],
                 { HasLocalReads: true } => [cluster, local, pooled],
                 _ => [cluster, pooled],
             };
