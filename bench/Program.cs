@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
+using DistDb.Bench.Breadth;
 using DistDb.Bench.Compare;
 using DistDb.Bench.Growth;
 using DistDb.Bench.InProcess;
@@ -53,6 +54,7 @@ internal static class Program
             operations,
             through,
             json,
+            BreadthCommand.Create(),
             CompareCommand.Create(),
             GrowCommand.Create(),
             BulkCommand.Create(),

@@ -35,9 +35,10 @@ internal sealed record Target(
     /// <param name="ports">The nodes' ports on loopback; the provider begins with the first.</param>
     /// <param name="mode">Applies to all workloads except EF Core's.</param>
     /// <param name="readsLocally">Whether reads have the consistency <c>local</c> instead of the default.</param>
-    public static Target DistDb(Peer servers, IEnumerable<int> ports, BeginMode mode, bool readsLocally = false)
+    /// <param name="database">The database.</param>
+    public static Target DistDb(Peer servers, IEnumerable<int> ports, BeginMode mode, bool readsLocally = false, string database = "main")
     {
-        var defaults = $"Servers={string.Join(',', ports.Select(port => $"http://127.0.0.1:{port}"))}";
+        var defaults = $"Servers={string.Join(',', ports.Select(port => $"http://127.0.0.1:{port}"))};Database={database}";
         defaults += readsLocally ? ";Consistency=local" : "";
         var settings = mode == BeginMode.Concurrent ? $"{defaults};Transaction Mode=Concurrent" : defaults;
         return new(
@@ -58,12 +59,15 @@ internal sealed record Target(
     public static Target Bridge(Peer servers, DistDbDataSource source, string file)
     {
         DistDbSqlite.Replicate(file, source);
+        return Sqlite("distdb", file) with { Servers = servers };
+    }
+
+    /// <summary>Microsoft.Data.Sqlite with all defaults.</summary>
+    public static Target Sqlite(string name, string file)
+    {
         var settings = $"Data Source={file}";
         var entities = new DbContextOptionsBuilder().UseSqlite(settings).Options;
-        return new("distdb", () => new SqliteConnection(settings), connection => connection.BeginTransactionAsync(), entities)
-        {
-            Servers = servers,
-        };
+        return new(name, () => new SqliteConnection(settings), connection => connection.BeginTransactionAsync(), entities);
     }
 
     /// <param name="source">A database of a node in this process.</param>
@@ -80,15 +84,15 @@ internal sealed record Target(
 
     /// <param name="servers">The primary and its standbys.</param>
     /// <param name="port">The primary's port on loopback.</param>
-    /// <param name="isMultiplexed">Whether Npgsql sends the commands of several clients over one connection.</param>
-    public static Target Postgres(Peer servers, int port, bool isMultiplexed = false)
+    /// <param name="database">The database.</param>
+    public static Target Postgres(Peer servers, int port, string database = "postgres")
     {
         // Prepared statements, because DistDb's nodes cache theirs too. Each client needs its own connection. Resetting
         // a pooled connection would take a third of the time of a read, and no workload needs that.
         var settings = $"Host=127.0.0.1;Port={port};Username=postgres;Max Auto Prepare=64;Maximum Pool Size=500;No Reset On Close=true";
-        settings += isMultiplexed ? ";Multiplexing=true" : "";
+        settings += $";Database={database}";
         return new(
-            isMultiplexed ? "postgresql, multiplexing" : "postgresql",
+            "postgresql",
             () => new NpgsqlConnection(settings),
             connection => connection.BeginTransactionAsync(),
             new DbContextOptionsBuilder().UseNpgsql(settings).Options

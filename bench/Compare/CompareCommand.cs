@@ -259,7 +259,8 @@ internal static class CompareCommand
             _ => throw new ArgumentOutOfRangeException(nameof(name), name, null),
         };
 
-    private static string FolderOf(string folder, string name)
+    /// <summary>Creates a subfolder in which a system that runs as another user can write.</summary>
+    public static string FolderOf(string folder, string name)
     {
         var own = Directory.CreateDirectory(Path.Combine(folder, name));
         own.UnixFileMode = (UnixFileMode)0x1FF;

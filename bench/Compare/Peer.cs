@@ -38,12 +38,13 @@ internal abstract class Peer(int nodeCount = Peer.ComparedNodeCount) : IAsyncDis
     /// <summary>The processor time that all nodes have used, including their child processes.</summary>
     public TimeSpan ProcessorTime => PeerProcess.ProcessorTimeOf(Running);
 
+    /// <summary>The nodes that have been started as processes.</summary>
+    public IEnumerable<PeerProcess> Running => Nodes.OfType<PeerProcess>();
+
     protected int NodeCount => nodeCount;
 
     /// <summary>The nodes by ID; null if not started.</summary>
     protected PeerProcess?[] Nodes { get; } = new PeerProcess?[nodeCount];
-
-    protected IEnumerable<PeerProcess> Running => Nodes.OfType<PeerProcess>();
 
     /// <summary>Describes how the system performs an operation; null if it does not support it.</summary>
     /// <param name="job">The operation.</param>

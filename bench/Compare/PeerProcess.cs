@@ -25,6 +25,9 @@ internal sealed class PeerProcess : IDisposable
         process.BeginErrorReadLine();
     }
 
+    /// <summary>The processor time of this process, and of the programs that it has run to their end.</summary>
+    public static TimeSpan OwnProcessorTime => Environment.CpuUsage.TotalTime + (_clockTick * StatOf(Environment.ProcessId, 13..15).Sum());
+
     /// <summary>The file with the process's output.</summary>
     public string LogPath { get; }
 
@@ -35,6 +38,9 @@ internal sealed class PeerProcess : IDisposable
 
     /// <summary>Memory use in bytes, with all shared pages (RSS). Cheaper to read than <see cref="MemoryBytes"/>.</summary>
     public long ResidentBytes => Read(process => process.WorkingSet64);
+
+    /// <summary>The highest <see cref="ResidentBytes"/> since <see cref="ResetPeak"/>.</summary>
+    public long PeakBytes => Read(process => process.PeakWorkingSet64);
 
     /// <summary>The processor time that it has used.</summary>
     public TimeSpan ProcessorTime => Read(process => process.TotalProcessorTime);
@@ -87,6 +93,9 @@ internal sealed class PeerProcess : IDisposable
     public static TimeSpan ProcessorTimeOf(IEnumerable<PeerProcess> processes) =>
         // The fields are utime, stime, cutime and cstime. The last two contain the children that have exited.
         _clockTick * WithChildren(processes.Select(process => process._process.Id)).Sum(id => StatOf(id, 11..15).Sum());
+
+    /// <summary>Lets Linux set <see cref="PeakBytes"/> to the current value; see proc_pid_clear_refs(5).</summary>
+    public void ResetPeak() => File.WriteAllText($"/proc/{_process.Id}/clear_refs", "5");
 
     /// <summary>Kills the process and its children with <c>kill -9</c>, and waits for its exit.</summary>
     public void Kill()

@@ -25,7 +25,7 @@ internal sealed class PostgresPeer(string folder) : Peer
     /// <summary>
     /// The folder of its programs: <c>POSTGRES_BIN</c>, or that of Debian's newest version. Otherwise they are found through the path.
     /// </summary>
-    private static string Programs { get; } =
+    public static string Programs { get; } =
         Environment.GetEnvironmentVariable("POSTGRES_BIN") is { Length: > 0 } chosen ? chosen + "/"
         : Directory.Exists("/usr/lib/postgresql")
             ? Directory

@@ -12,7 +12,7 @@ internal sealed class BulkLoad : Application
 {
     private const string Table = "bulk_items";
 
-    private readonly Lazy<DataTable> _rows = new(CreateRows);
+    private readonly Lazy<DataTable> _rows = new(() => CreateRows(Item.All));
 
     public override string Name => "bulk";
 
@@ -28,13 +28,16 @@ internal sealed class BulkLoad : Application
 
     public override Task PrepareAsync(Session session) => session.ExecuteAsync($"CREATE TABLE {Table} (id INTEGER, {Item.ValueColumns})");
 
-    public override async Task RunAsync(Session session, Random random)
+    public override Task RunAsync(Session session, Random random) => LoadAsync(session, Table, _rows.Value);
+
+    /// <summary>Copies the result of <see cref="CreateRows"/> into a table.</summary>
+    public static async Task LoadAsync(Session session, string table, DataTable rows)
     {
         var connection = await session.OpenAsync();
         await (
             connection is NpgsqlConnection postgres
-                ? LoadPostgresAsync(postgres, _rows.Value)
-                : LoadDistDbAsync((DistDbConnection)connection, _rows.Value)
+                ? LoadPostgresAsync(postgres, table, rows)
+                : LoadDistDbAsync((DistDbConnection)connection, table, rows)
         );
     }
 
@@ -45,15 +48,15 @@ internal sealed class BulkLoad : Application
         await PrepareAsync(session);
     }
 
-    private static async Task LoadDistDbAsync(DistDbConnection connection, DataTable rows)
+    private static async Task LoadDistDbAsync(DistDbConnection connection, string table, DataTable rows)
     {
-        using var copy = new DistDbBulkCopy(connection) { DestinationTableName = Table };
+        using var copy = new DistDbBulkCopy(connection) { DestinationTableName = table };
         await copy.WriteToServerAsync(rows);
     }
 
-    private static async Task LoadPostgresAsync(NpgsqlConnection connection, DataTable rows)
+    private static async Task LoadPostgresAsync(NpgsqlConnection connection, string table, DataTable rows)
     {
-        await using var copy = await connection.BeginBinaryImportAsync($"COPY {Table} FROM STDIN (FORMAT BINARY)");
+        await using var copy = await connection.BeginBinaryImportAsync($"COPY {table} FROM STDIN (FORMAT BINARY)");
         foreach (DataRow row in rows.Rows)
         {
             await copy.StartRowAsync();
@@ -67,7 +70,7 @@ internal sealed class BulkLoad : Application
         await copy.CompleteAsync();
     }
 
-    private static DataTable CreateRows()
+    public static DataTable CreateRows(IEnumerable<Item> items)
     {
         var rows = new DataTable();
         rows.Columns.Add("id", typeof(int));
@@ -75,7 +78,7 @@ internal sealed class BulkLoad : Application
         rows.Columns.Add("price", typeof(double));
         rows.Columns.Add("name", typeof(string));
         rows.Columns.Add("note", typeof(string));
-        foreach (var item in Item.All)
+        foreach (var item in items)
         {
             rows.Rows.Add(item.Id, item.Quantity, item.Price, item.Name, item.Note);
         }
