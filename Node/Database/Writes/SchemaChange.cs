@@ -72,7 +72,7 @@ internal sealed class SchemaChange(
             schema.OnChanging();
         }
 
-        var failure = (KeepsSchema ? schema.CheckAddition(_hasChanged ? addition : null) : schema.CheckChange())
+        var failure = (KeepsSchema ? schema.CheckAddition(_hasChanged ? addition : null, statement.Sql) : schema.CheckChange())
             ?? (_hasChanged ? Complete() : null)
             ?? PortableSchema.Check(connection, statement.Sql, statement.Summary.Table)
             ?? _alterTable?.Finish(schema.Reload);

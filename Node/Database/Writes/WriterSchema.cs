@@ -132,8 +132,9 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
 
     /// <summary>Replaces <see cref="CheckChange"/> for a statement after which the schema is kept.</summary>
     /// <param name="added">Null if the statement had no effect.</param>
+    /// <param name="sql">The statement.</param>
     /// <inheritdoc cref="CheckChange" path="/returns"/>
-    public Failure? CheckAddition(SchemaAddition? added)
+    public Failure? CheckAddition(SchemaAddition? added, string sql)
     {
         _isExtendedByWrite = true;
         if (added is not { } rows)
@@ -146,7 +147,10 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
 
         // Until the commit, SQLite closes the virtual tables at any rollback to a savepoint.
         _virtualTables?.OnClosed();
-        return FindFault(rows) is { } found ? new(FailureCode.Forbidden, SchemaFault.Explain(found)) : null;
+
+        // Compiling the search takes longer than the statement itself.
+        var mayHaveFault = HasVirtualTables || sql.Contains(InternalSchema.Prefix, StringComparison.OrdinalIgnoreCase);
+        return mayHaveFault && FindFault(rows) is { } found ? new(FailureCode.Forbidden, SchemaFault.Explain(found)) : null;
     }
 
     /// <summary>Checks the schema after a schema statement.</summary>
