@@ -284,6 +284,7 @@ internal sealed class DatabaseLoader(
             FileOptions.DeleteOnClose
         );
         Queue<Task<Failure?>> underWay = [];
+        var mayCompress = applied.Rules.Protocol >= ProtocolVersion.CompressedPieces;
         try
         {
             while (file.Length > 0 || underWay.Count > 0)
@@ -291,10 +292,8 @@ internal sealed class DatabaseLoader(
                 if (file.Length > 0 && underWay.Count < PiecesUnderWay)
                 {
                     var position = file.Position = (file.Length - 1) / StagedFile.PieceBytes * StagedFile.PieceBytes;
-                    var piece = new byte[file.Length - position];
-                    await runtime.Run(() => file.ReadExactly(piece), cancellationToken);
+                    underWay.Enqueue(ExecuteAsync(await runtime.Run(() => ReadPiece(position), cancellationToken)));
                     file.SetLength(position);
-                    underWay.Enqueue(ExecuteAsync(StagedFile.Insert(position, piece)));
                 }
                 else if (await underWay.Dequeue() is { } failure)
                 {
@@ -307,6 +306,13 @@ internal sealed class DatabaseLoader(
         finally
         {
             await Task.WhenAll(underWay).SuppressThrowing();
+        }
+
+        Statement ReadPiece(long position)
+        {
+            var piece = new byte[file.Length - position];
+            file.ReadExactly(piece);
+            return StagedFile.Insert(position, piece, mayCompress);
         }
 
         Task<Failure?> ExecuteAsync(Statement statement) =>

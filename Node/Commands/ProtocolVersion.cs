@@ -52,6 +52,9 @@ internal static class ProtocolVersion
     /// <summary>Gate: a statement can have an <see cref="ImportPart"/>.</summary>
     public const int Imports = Release08;
 
+    /// <summary>Gate: the pieces of a staged file can be compressed.</summary>
+    public const int CompressedPieces = Release08;
+
     /// <summary>Gate: a <see cref="SaveQueryOperation"/> can refuse to replace another query.</summary>
     public const int KeptQueries = Release08;
 }
