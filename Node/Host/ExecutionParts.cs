@@ -63,7 +63,20 @@ internal sealed class ExecutionParts
             logger,
             stopped.Token
         );
-        Writes = new(log, queue, scheduler, locks, lanes.Resumptions, cluster.Send, authority, disks);
+        Writes = new(
+            raft,
+            log,
+            queue,
+            scheduler,
+            locks,
+            lanes.Resumptions,
+            cluster.Send,
+            authority,
+            disks,
+            cluster.Preference,
+            runtime.Time,
+            logger
+        );
         var admission = new WriteAdmission(id, databases, raft, applied, authority, damage, disks, archive, clock);
         var batches = new BatchExecutor(
             databases,

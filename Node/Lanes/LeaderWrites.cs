@@ -11,7 +11,8 @@ namespace DistDb.Node.Lanes;
 
 /// <summary>Receives the writes and lock requests of all nodes at the leader, and queues them for their lanes. Thread safe.</summary>
 /// <param name="send">Sends a message to a node, which may be this one.</param>
-internal sealed class LeaderWrites(
+internal sealed partial class LeaderWrites(
+    RaftLoop raft,
     RaftStorage log,
     WriteQueue queue,
     WriteScheduler scheduler,
@@ -19,15 +20,24 @@ internal sealed class LeaderWrites(
     ResumptionWait resumptions,
     Action<NodeId, PeerMessage> send,
     Authority authority,
-    DiskMonitor disks
+    DiskMonitor disks,
+    LeaderPreference preference,
+    TimeProvider time,
+    ILogger logger
 )
 {
+    /// <summary>A new leader would have to execute a running write again, so no election is started for speed while one is this old.</summary>
+    private const long RepeatableMs = 1000;
+
+    private readonly WriteOrigins _origins = new(time);
+
     /// <summary>At the leader, the number and approximate bytes of writes that wait to be executed; zero at other nodes.</summary>
     public (int Writes, long Bytes) QueueSize => queue.Size;
 
     /// <summary>Queues a write, if this node is the leader and has not received it before.</summary>
     public void Enqueue(ForwardedWrite write)
     {
+        _origins.Add(write.Command);
         if (scheduler.Enqueue(Receive(write)) is { } refusal)
         {
             send(new(write.Command.Id.Node), new WriteRefused(write.Command.Id, write.Term, refusal));
@@ -78,7 +88,22 @@ internal sealed class LeaderWrites(
         }
 
         locks.Sweep();
+        if (_origins.Choose(ShouldLead) is { } writer)
+        {
+            LogFollowsWrites(writer.Value);
+            _ = raft.TransferLeadershipAsync(writer);
+        }
     }
+
+    private bool ShouldLead(NodeId node) =>
+        raft.Leadership.IsLeader && preference.IsFit(node) && queue.List().All(write => write.AgeMs < RepeatableMs);
+
+    [LoggerMessage(
+        EventId = 491,
+        Level = LogLevel.Information,
+        Message = "Transferring leadership to node {Node}, because nearly all writes are its transactions, which are faster on the leader."
+    )]
+    private partial void LogFollowsWrites(int node);
 
     /// <summary>Binds a write to the database that currently has its name, before the write is queued.</summary>
     private ForwardedWrite Receive(ForwardedWrite write) =>

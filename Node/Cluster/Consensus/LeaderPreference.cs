@@ -73,6 +73,9 @@ internal sealed class LeaderPreference(
     /// <summary>How good a leader a peer is; higher is better.</summary>
     public (int, int, bool) RankOf(NodeId peer) => (-reports.TroubleOf(peer), (int)FitnessOf(peer), !reports.IsBehind(peer));
 
+    /// <summary>Whether a node is another voter that would have no reason to pass leadership on.</summary>
+    public bool IsFit(NodeId node) => OtherVoters.Contains(node) && RankOf(node) == (0, (int)Fitness.Roomy, true);
+
     /// <summary>Updates <see cref="IsBehind"/>. Called every few dozen milliseconds.</summary>
     /// <param name="reached">The last entry that all lanes have applied, or have deferred on purpose.</param>
     public void Sweep(LogIndex committed, LogIndex reached)

@@ -339,10 +339,11 @@ internal sealed class RaftLoop : IDisposable
     /// Transfers leadership to the connected follower with the most complete log, preferably one that is fit to lead. Completes when this
     /// node is not the leader, or if there is no such follower.
     /// </summary>
-    public Task TransferLeadershipAsync()
+    /// <param name="to">The only follower to consider, or null.</param>
+    public Task TransferLeadershipAsync(NodeId? to = null)
     {
         var done = _options.Runtime.NewCompletion();
-        Post(new TransferInput(done));
+        Post(new TransferInput(done, to));
         return done.Task;
     }
 
@@ -587,10 +588,12 @@ internal sealed class RaftLoop : IDisposable
             case ReadInput(var waiter, var leased, var mayUseLease):
                 _reads.Add(waiter, leased, mayUseLease);
                 break;
-            case TransferInput { Done: var done }:
+            case TransferInput(var done, var to):
                 FollowerState[] successors =
                 [
-                    .. _core.FollowerProgress.Where(f => f.IsVoter && f.MayVote && _transport.StateOf(f.Id).IsConnected),
+                    .. _core.FollowerProgress.Where(f =>
+                        f.Id == (to ?? f.Id) && f.IsVoter && f.MayVote && _transport.StateOf(f.Id).IsConnected
+                    ),
                 ];
                 if (
                     successors.Length > 0
@@ -798,7 +801,7 @@ internal sealed class RaftLoop : IDisposable
 
     private sealed record ReadInput(TaskCompletionSource<LogIndex> Waiter, LogIndex? Leased, bool MayUseLease) : Input;
 
-    private sealed record TransferInput(TaskCompletionSource Done) : Input;
+    private sealed record TransferInput(TaskCompletionSource Done, NodeId? To) : Input;
 
     private sealed record SnapshotCheckInput(
         ReceivedSnapshot Snapshot,
