@@ -1,14 +1,17 @@
 #!/usr/bin/env bash
-# Upgrades a cluster under load from an earlier version to this one, with a stop of all nodes. It also tests a rolling upgrade, from this
-# version to a copy of it that claims the next protocol version and log format.
+# Upgrades a cluster under load from the previous release to this version: one node at a time, and with a stop of all nodes. It also upgrades
+# this version to a copy of it that claims the next protocol version and log format.
 # Usage: tests/run.sh upgrade [REVISION]
-#   REVISION  the earlier version; default: the newest in tests/Fixtures/release-*.commit, other than this version's own
+#   REVISION  the previous release; default: the newest in tests/Fixtures/release-*.commit that has an older protocol
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 
-version=$(dotnet msbuild DistDb.csproj -getProperty:Version)
-release=$(find tests/Fixtures -name 'release-*.commit' ! -name "release-$version.commit" | sort --version-sort | tail -n 1)
-revision=${1:-$(cat "$release")}
+protocol_of() { git grep -h 'const int Current = ' "$1" -- '*/ProtocolVersion.cs'; }
+
+revision=${1:-}
+for release in $(find tests/Fixtures -name 'release-*.commit' | sort --version-sort --reverse); do
+  [[ -n $revision || $(protocol_of "$(<"$release")") == "$(protocol_of HEAD)" ]] || revision=$(<"$release")
+done
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 

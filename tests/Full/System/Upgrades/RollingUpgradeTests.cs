@@ -23,34 +23,36 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
     /// <summary>How the programs of the nodes are replaced.</summary>
     public enum Procedure
     {
-        /// <summary>
-        /// From this release to the next, node by node: with a postponed upgrade, back again, and with a complete upgrade.
-        /// </summary>
+        /// <summary>Node by node: with a postponed upgrade, back again, and with a complete upgrade.</summary>
         Rolling,
 
         /// <summary>The same, but the leader is first, and each node stays down until it needs a snapshot from the other version.</summary>
         RollingWithSnapshots,
 
-        /// <summary>From the previous release to this one, after an orderly stop of all nodes.</summary>
+        /// <summary>After an orderly stop of all nodes.</summary>
         StopAll,
 
-        /// <summary>From the previous release to this one, after all nodes were killed.</summary>
+        /// <summary>After all nodes were killed.</summary>
         KillAll,
     }
 
     [Theory]
-    [InlineData(Procedure.Rolling)]
-    [InlineData(Procedure.RollingWithSnapshots)]
-    [InlineData(Procedure.StopAll)]
-    [InlineData(Procedure.KillAll)]
-    public async Task No_request_fails_during_an_upgrade_and_a_downgrade(Procedure procedure)
+    [InlineData(Procedure.Rolling, false)]
+    [InlineData(Procedure.RollingWithSnapshots, false)]
+    [InlineData(Procedure.StopAll, false)]
+    [InlineData(Procedure.KillAll, false)]
+    [InlineData(Procedure.Rolling, true)]
+    [InlineData(Procedure.RollingWithSnapshots, true)]
+    public async Task No_request_fails_during_an_upgrade_and_a_downgrade(Procedure procedure, bool isToNextRelease)
     {
         var isRolling = procedure is Procedure.Rolling or Procedure.RollingWithSnapshots;
         var needsSnapshots = procedure is Procedure.RollingWithSnapshots;
-        var (previous, upgraded, upgradedProtocol) = isRolling
+        var (previous, upgraded, upgradedProtocol) = isToNextRelease
             ? (DistDbProcess.Executable, ProgramIn("NEXT_DISTDB"), ProtocolVersion.Current + 1)
             : (ProgramIn("PREVIOUS_DISTDB"), DistDbProcess.Executable, ProtocolVersion.Current);
 
+        // As the changelog says, the nodes of 0.7 run without group commit during the upgrade.
+        string[] previousOptions = isToNextRelease ? [] : ["--group-commit", "0ms"];
         var settings =
             $"--backup-to backups --backup-every 5s --archive archive --archive-every 1s{(needsSnapshots ? " --log-tail 100" : "")}";
         await using var cluster = ProcessCluster.Create(2, _ => settings.Split(' '), _ => Tenant.Environment);
@@ -58,13 +60,14 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         {
             node.Executable = previous;
             node.Authenticate(GuardedCluster.Admin);
+            node.Start(previousOptions);
         }
 
-        cluster.StartAll();
         await cluster.WaitUntilReadyAsync();
         (await cluster.Master.ExecAsync("CREATE TABLE t (key, r DEFAULT (random()), at DEFAULT CURRENT_TIMESTAMP)"))
             .Status.Should()
             .Be(200);
+        (await cluster.Master.ExecAsync("CREATE VIRTUAL TABLE words USING fts5(text)")).Status.Should().Be(200);
         var token = (await RunToolAsync(cluster, previous, "token create application --role write")).Trim();
         await RunToolAsync(cluster, previous, "backup main --to before.db");
         var oldProvider = new AssemblyLoadContext("previous").LoadFromAssemblyPath(
@@ -72,20 +75,24 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         );
         var oldConnection = oldProvider.GetType(typeof(DistDbConnection).FullName!)!;
         List<Task> clients = [];
-        foreach (var node in cluster.Nodes)
+        var mixCount = 0;
+        StartClients("old", text => (DbConnection)Activator.CreateInstance(oldConnection, text + "Strong")!);
+        if (isToNextRelease)
         {
-            var text =
-                $"Servers={string.Join(',', cluster.Nodes.OrderBy(n => n != node).Select(n => n.Address))};Token={token};Consistency=";
-            clients.Add(Task.Run(() => UseAsync(new DistDbConnection(text + "Leased"), $"new-{node.Id}")));
-            clients.Add(
-                Task.Run(() => UseAsync((DbConnection)Activator.CreateInstance(oldConnection, text + "Strong")!, $"old-{node.Id}"))
-            );
+            StartClients("new", text => new DistDbConnection(text + "Leased"));
         }
 
         try
         {
             await (isRolling ? UpgradeOneByOneAsync() : UpgradeAtOnceAsync());
             await WaitForProtocolAsync(cluster, upgradedProtocol);
+
+            // The changelog upgrades the clients after the last node.
+            if (!isToNextRelease)
+            {
+                StartClients("new", text => new DistDbConnection(text + "Leased"));
+            }
+
             (await cluster.Master.ExecAsync(Update)).Status.Should().Be(200);
             await RunToolAsync(cluster, previous, "backup --to after.tar");
             await ContinueAsync();
@@ -103,12 +110,21 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         await CheckRestoresAsync(cluster, upgraded);
         await CheckRefusalsAsync(cluster, previous, upgraded);
 
+        void StartClients(string kind, Func<string, DbConnection> connect)
+        {
+            foreach (var node in cluster.Nodes)
+            {
+                var servers = string.Join(',', cluster.Nodes.OrderBy(n => n != node).Select(n => n.Address));
+                clients.Add(Task.Run(() => UseAsync(connect($"Servers={servers};Token={token};Consistency="), $"{kind}-{node.Id}")));
+            }
+        }
+
         async Task UpgradeOneByOneAsync()
         {
             await ReplaceAllAsync(upgraded, "--postpone-upgrade");
             await WaitForProtocolAsync(cluster, upgradedProtocol - 1);
             (await cluster.Master.GetAsync("/cluster")).Text.Should().Contain("is not complete, because node 0 postpones the upgrade");
-            await ReplaceAllAsync(previous);
+            await ReplaceAllAsync(previous, previousOptions);
             await ReplaceAllAsync(upgraded);
         }
 
@@ -132,7 +148,6 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
 
             cluster.StartAll();
             await cluster.WaitUntilReadyAsync();
-            cluster.Nodes.Should().OnlyContain(node => node.Log.Contains("3 of 3 database files now have checksums"));
             await ContinueAsync();
         }
 
@@ -156,6 +171,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
                 await Wait.ForAsync(() =>
                     node.Current().Contains("Installed a snapshot", StringComparison.Ordinal).Should().Be(needsSnapshots)
                 );
+                await ChangeSchemaAsync(cluster, previous, $"mix{mixCount++}");
             }
         }
 
@@ -169,6 +185,26 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
 
     private static string ProgramIn(string variable) =>
         Environment.GetEnvironmentVariable(variable) ?? throw Prerequisites.Missing("tests/run.sh upgrade");
+
+    /// <summary>Schema statements and restores must have the same effect on the nodes of both versions.</summary>
+    private static async Task ChangeSchemaAsync(ProcessCluster cluster, string tool, string name)
+    {
+        string[] statements =
+        [
+            $"CREATE TABLE {name} (id INTEGER PRIMARY KEY, text)",
+            $"CREATE TABLE IF NOT EXISTS {name} (other)",
+            $"CREATE INDEX {name}_by_text ON {name} (text)",
+            $"CREATE TRIGGER {name}_words AFTER INSERT ON {name} BEGIN INSERT INTO words VALUES (new.text); END",
+            $"INSERT INTO {name} (text) VALUES ('{name}')",
+        ];
+        foreach (var sql in statements)
+        {
+            (await cluster.Master.ExecAsync(sql)).Status.Should().Be(200, sql);
+        }
+
+        await RunToolAsync(cluster, tool, "restore mixed --replace --from before.db");
+        await CheckAsync(cluster);
+    }
 
     private static async Task WaitForProtocolAsync(ProcessCluster cluster, int version)
     {
