@@ -3,7 +3,6 @@ using System.CommandLine.Parsing;
 using DistDb.Bench.Breadth;
 using DistDb.Bench.Compare;
 using DistDb.Bench.Growth;
-using DistDb.Bench.InProcess;
 using DistDb.Tools;
 
 namespace DistDb.Bench;
@@ -57,11 +56,9 @@ internal static class Program
             BreadthCommand.Create(),
             CompareCommand.Create(),
             GrowCommand.Create(),
-            BulkCommand.Create(),
             LanesCommand.Create(),
             CatchUpCommand.Create(),
             TenantsCommand.Create(),
-            InProcessCommand.Create(),
         };
         root.SetTool(
             async (parsed, cancellation) =>

@@ -28,6 +28,7 @@ internal static class BreadthCommand
             DefaultValueFactory = _ => 4,
         };
         var seed = new Option<int>("--seed") { Description = "Selects the values of the rows", DefaultValueFactory = _ => 1 };
+        var withoutPostgres = new Option<bool>("--without-postgresql") { Description = "Compare only with the plain file" };
         var command = new Command("breadth", "Time everyday jobs on three nodes, on PostgreSQL with two standbys, and on a plain file")
         {
             jobs,
@@ -35,6 +36,7 @@ internal static class BreadthCommand
             rounds,
             warmUp,
             seed,
+            withoutPostgres,
         };
         command.SetTool(
             async (parsed, cancellation) =>
@@ -52,7 +54,10 @@ internal static class BreadthCommand
                         cancellation
                     );
                     var rows = parsed.GetRequiredValue(sizes).Values.Distinct().ToList();
-                    BreadthReport.Print(Console.Out, await run.RunAsync(selected, rows, parsed.GetValue(seed)));
+                    BreadthReport.Print(
+                        Console.Out,
+                        await run.RunAsync(selected, rows, parsed.GetValue(seed), !parsed.GetValue(withoutPostgres))
+                    );
                     return ExitCode.Success;
                 }
                 finally

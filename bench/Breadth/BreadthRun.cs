@@ -21,14 +21,13 @@ internal sealed class BreadthRun(string folder, int rounds, TimeSpan warmUpMax, 
     /// <param name="jobs">The jobs.</param>
     /// <param name="sizes">The numbers of rows.</param>
     /// <param name="seed">Selects the values of the rows.</param>
+    /// <param name="hasPostgres">Whether PostgreSQL is measured too.</param>
     /// <exception cref="Tools.ToolException">A system does not start, or a job fails or has a wrong result.</exception>
-    public async Task<List<JobResult>> RunAsync(IReadOnlyList<BreadthJob> jobs, IReadOnlyList<int> sizes, int seed)
+    public async Task<List<JobResult>> RunAsync(IReadOnlyList<BreadthJob> jobs, IReadOnlyList<int> sizes, int seed, bool hasPostgres)
     {
         Console.Error.WriteLine("starting the systems, and loading the rows");
         Dataset[] datasets = [.. sizes.Select(size => new Dataset(size, seed, FolderOf($"rows-{size}")))];
-        var postgresServers = new PostgresPeer(FolderOf("postgresql"));
-        await StartAsync(postgresServers);
-        var postgres = await LoadAsync(new PostgresSite(postgresServers, FolderOf("postgresql"), cancellation), datasets);
+        var postgres = hasPostgres ? await LoadAsync(await StartPostgresAsync(), datasets) : null;
         var file = await LoadAsync(new FileSite(FolderOf("file"), cancellation), datasets);
 
         List<JobResult> results = [];
@@ -81,6 +80,13 @@ internal sealed class BreadthRun(string folder, int rounds, TimeSpan warmUpMax, 
         return servers.StartAsync(cancellation);
     }
 
+    private async Task<Site> StartPostgresAsync()
+    {
+        var servers = new PostgresPeer(FolderOf("postgresql"));
+        await StartAsync(servers);
+        return new PostgresSite(servers, FolderOf("postgresql"), cancellation);
+    }
+
     private async Task<Site> StartDistDbAsync(bool isEmbedded)
     {
         var own = FolderOf(isEmbedded ? "embedded" : "distdb");
@@ -93,9 +99,9 @@ internal sealed class BreadthRun(string folder, int rounds, TimeSpan warmUpMax, 
     }
 
     /// <summary>Runs a job that writes once, and one that only reads until the runtime has optimized its code.</summary>
-    private async Task WarmUpAsync(BreadthJob job, Dataset data, Site[] sites)
+    private async Task WarmUpAsync(BreadthJob job, Dataset data, Site?[] sites)
     {
-        foreach (var site in sites.Where(job.RunsOn))
+        foreach (var site in sites.OfType<Site>().Where(job.RunsOn))
         {
             if (job.Start != Start.Missing)
             {
@@ -118,18 +124,18 @@ internal sealed class BreadthRun(string folder, int rounds, TimeSpan warmUpMax, 
 
     private Trial NewTrial(Site site, Dataset data) => new(site, data, $"work{++_trialCount}");
 
-    private async Task<Cost?[]> MeasureAsync(BreadthJob job, Dataset data, Site[] sites)
+    private async Task<Cost?[]> MeasureAsync(BreadthJob job, Dataset data, Site?[] sites)
     {
-        var runs = sites.ToDictionary(site => site, _ => new List<Cost>());
+        var runs = sites.OfType<Site>().ToDictionary(site => site, _ => new List<Cost>());
         for (var round = 0; round < rounds; round++)
         {
-            foreach (var site in sites.Where(job.RunsOn))
+            foreach (var site in sites.OfType<Site>().Where(job.RunsOn))
             {
                 runs[site].Add(await MeasureAsync(job, NewTrial(site, data)));
             }
         }
 
-        return Array.ConvertAll(sites, site => Cost.Summarize(runs[site]));
+        return Array.ConvertAll(sites, site => site is null ? null : Cost.Summarize(runs[site]));
     }
 
     private static async Task<Cost> MeasureAsync(BreadthJob job, Trial trial)

@@ -30,7 +30,8 @@ internal sealed class DistDbSite(DistDbPeer cluster, int[] ports, string folder,
         await CreateAsync(data.Database, template: null);
         await ExecuteAsync(data.Database, Dataset.CreateTable);
         await RunAsync(
-            "distdb import $data $files/items.csv --table items; distdb shell $data -c .dump >$data.sql; distdb backup $data --to $data.backup",
+            "distdb import $data $files/items.csv --table items; distdb shell $data -c .dump >$data.sql; "
+                + "distdb backup $data --to $data.backup",
             data
         );
     }

@@ -20,7 +20,7 @@ internal enum Access
 
 /// <summary>A job that runs the same C# code on each system, with one caller.</summary>
 /// <param name="Access">The way to DistDb.</param>
-/// <param name="RunAsync">The measured code. Its last argument is the dataset's size divided by the <see cref="BreadthJob.Divisor"/>.</param>
+/// <param name="RunAsync">The measured code. Its last argument is the number of rows or operations.</param>
 internal sealed record ProviderJob(string Name, string Description, Access Access, Func<Trial, Target, int, Task> RunAsync)
     : BreadthJob(Name, Description)
 {
@@ -111,7 +111,7 @@ internal sealed record ProviderJob(string Name, string Description, Access Acces
         }
     }
 
-    /// <summary>Opens a connection for each page, and makes blocking calls, as code for SQLite does. The rows fit into every cache.</summary>
+    /// <summary>Opens a connection for each page, and makes blocking calls, as code for SQLite does.</summary>
     private static Task ReadPagesAsync(Trial trial, Target target, int count)
     {
         for (var page = 0; page < count; page++)

@@ -25,7 +25,7 @@ internal abstract class Site(string folder, CancellationToken cancellation)
     /// <summary>Returns the ADO.NET provider for a database.</summary>
     public abstract Target TargetOf(string database);
 
-    /// <summary>Creates the database of a dataset, and the files <c>$data.sql</c> and <c>$data.backup</c> with its dump and backup.</summary>
+    /// <summary>Creates the database of a dataset, its dump <c>$data.sql</c>, and its backup <c>$data.backup</c>.</summary>
     public abstract Task LoadAsync(Dataset data);
 
     /// <summary>Creates a database, as a copy of another if there is a <paramref name="template"/>.</summary>
