@@ -1,3 +1,4 @@
+using System.Data.Common;
 using System.Runtime.InteropServices;
 using DistDb.Bench.Applications;
 using DistDb.Bench.Provider;
@@ -73,6 +74,7 @@ internal sealed record ProviderJob(string Name, string Description, Access Acces
     private static ProviderJob[] InApplication(string name, string how, Access access) =>
         [
             Reading($"{name}-page", $"pages of {PageReads} reads {how}", access, ReadPagesAsync, divisor: 100),
+            Reading($"{name}-prepared", $"reads with one prepared command {how}", access, ReadPreparedAsync, divisor: 10),
             Reading($"{name}-rows", $"a result {how}", access, ReadAllAsync, divisor: 1),
             Writing($"{name}-insert", $"single inserts {how}", access, InsertAsync, divisor: 300),
             Writing($"{name}-transaction", $"inserts in a transaction {how}", access, InsertTogetherAsync, divisor: 30),
@@ -120,17 +122,43 @@ internal sealed record ProviderJob(string Name, string Description, Access Acces
             connection.Open();
             for (var i = 0; i < PageReads; i++)
             {
-                var item = trial.Data.Items[(page + (i * 47)) % Item.FewCount];
-                using var command = connection.CreateCommand();
-                command.CommandText = "SELECT note FROM items WHERE id = @id";
-                var parameter = command.CreateParameter();
-                (parameter.ParameterName, parameter.Value) = ("@id", item.Id);
-                command.Parameters.Add(parameter);
-                trial.Expect("a note", command.ExecuteScalar(), item.Note);
+                using var command = CreateNoteQuery(connection);
+                ReadNote(trial, command, page + (i * 47));
             }
         }
 
         return Task.CompletedTask;
+    }
+
+    /// <summary>This is the cheapest way to read a file, because SQLite compiles nothing.</summary>
+    private static Task ReadPreparedAsync(Trial trial, Target target, int count)
+    {
+        using var connection = target.Connect();
+        connection.Open();
+        using var command = CreateNoteQuery(connection);
+        for (var i = 0; i < count; i++)
+        {
+            ReadNote(trial, command, i * 47);
+        }
+
+        return Task.CompletedTask;
+    }
+
+    private static DbCommand CreateNoteQuery(DbConnection connection)
+    {
+        var command = connection.CreateCommand();
+        command.CommandText = "SELECT note FROM items WHERE id = @id";
+        var parameter = command.CreateParameter();
+        parameter.ParameterName = "@id";
+        command.Parameters.Add(parameter);
+        return command;
+    }
+
+    private static void ReadNote(Trial trial, DbCommand query, int number)
+    {
+        var item = trial.Data.Items[number % Item.FewCount];
+        query.Parameters[0].Value = item.Id;
+        trial.Expect("a note", query.ExecuteScalar(), item.Note);
     }
 
     private static async Task ReadAllAsync(Trial trial, Target target, int count)
