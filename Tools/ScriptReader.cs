@@ -107,15 +107,17 @@ internal static class ScriptReader
         var (number, previous) = (1, '\0');
         while (await ReadBlockAsync() is > 0 and var count)
         {
-            foreach (var c in new ArraySegment<char>(buffer, 0, count))
+            for (var rest = buffer.AsMemory(0, count); !rest.IsEmpty; )
             {
-                if (previous == '\r' ? c != '\n' : line.Length >= PieceLength)
+                if (previous == '\r' ? rest.Span[0] != '\n' : line.Length >= PieceLength)
                 {
                     yield return TakeLine();
                 }
 
-                line.Append(previous = c);
-                if (c == '\n')
+                var length = rest.Span.IndexOfAny('\r', '\n') is >= 0 and var end ? end + 1 : rest.Length;
+                line.Append(rest[..length]);
+                (previous, rest) = (line[^1], rest[length..]);
+                if (previous == '\n')
                 {
                     yield return TakeLine();
                 }

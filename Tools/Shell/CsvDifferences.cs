@@ -19,12 +19,13 @@ internal sealed class CsvDifferences(DistDbDataReader reader)
     private bool _hasEmptyRow;
 
     /// <summary>Includes a row.</summary>
-    public void Add(SqlValue[] row)
+    /// <param name="fields">The <see cref="CsvRowsWriter.FieldOf"/> each value.</param>
+    public void Add(SqlValue[] row, string?[] fields)
     {
         _hasEmptyRow |= Array.TrueForAll(row, value => value.Kind == SqlValueKind.Null);
         for (var i = 0; i < row.Length; i++)
         {
-            _columns[i].Add(row[i]);
+            _columns[i].Add(row[i], fields[i]);
         }
     }
 
@@ -63,12 +64,12 @@ internal sealed class CsvDifferences(DistDbDataReader reader)
         private bool _hasText;
         private bool _hasNumber;
 
-        public void Add(SqlValue value)
+        public void Add(SqlValue value, string? field)
         {
             _hasBlob |= value.Kind == SqlValueKind.Blob;
             _hasText |= value.Kind == SqlValueKind.Text;
             _hasNumber |= value.Kind is SqlValueKind.Integer or SqlValueKind.Real;
-            if (!_hasBlob && !_values.IsSettled && CsvRowsWriter.FieldOf(value) is { } field)
+            if (!_hasBlob && !_values.IsSettled && field is not null)
             {
                 _values.Add(field, line: 1);
             }

@@ -1,5 +1,3 @@
-using System.Buffers;
-using System.Text;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Query;
 
@@ -8,37 +6,40 @@ namespace DistDb.Tools.Shell;
 /// <summary>Prints rows as CSV in the nodes' format, or as a list, which has the same fields without quotes.</summary>
 internal sealed class CsvPrinter(ShellOutput output) : RowsPrinter(output.Writer)
 {
-    private readonly ArrayBufferWriter<byte> _buffer = new();
+    private string?[] _fields = [];
+
+    /// <summary>Also receives the rows, with the fields that were made of them; null if nothing does.</summary>
+    public CsvDifferences? Differences { get; set; }
 
     public override void Begin(IReadOnlyList<string> columns)
     {
+        _fields = [.. columns];
         if (output.HasHeaders)
         {
-            Take([.. columns.Select(SqlValue.From)]);
+            PrintFields();
         }
     }
 
     protected override void Take(SqlValue[] row)
     {
-        var separator = output.ColumnSeparator;
-        var line =
-            output.Mode != OutputMode.Csv ? string.Join(separator, row.Select(CsvRowsWriter.FieldOf))
-            : separator == "," ? Format(row)
-            : string.Join(separator, row.Select(Quote));
-        output.Write(line + output.RowSeparator);
+        for (var i = 0; i < row.Length; i++)
+        {
+            _fields[i] = CsvRowsWriter.FieldOf(row[i]);
+        }
+
+        Differences?.Add(row, _fields);
+        PrintFields();
     }
 
-    private string Quote(SqlValue value)
+    private void PrintFields()
     {
-        var field = value.Kind == SqlValueKind.Null ? "" : Format([value]);
-        return field.Contains(output.ColumnSeparator, StringComparison.Ordinal) && field is not ['"', ..] ? $"\"{field}\"" : field;
-    }
+        for (var i = 0; output.Mode == OutputMode.Csv && i < _fields.Length; i++)
+        {
+            var field = CsvRowsWriter.Quote(_fields[i]);
+            var hasSeparator = output.ColumnSeparator != "," && field.Contains(output.ColumnSeparator, StringComparison.Ordinal);
+            _fields[i] = hasSeparator && field is not ['"', ..] ? $"\"{field}\"" : field;
+        }
 
-    /// <summary>Returns a line of CSV without its CRLF.</summary>
-    private string Format(SqlValue[] row)
-    {
-        _buffer.ResetWrittenCount();
-        new CsvRowsWriter(_buffer).Write(row);
-        return Encoding.UTF8.GetString(_buffer.WrittenSpan[..^2]);
+        output.Write(string.Join(output.ColumnSeparator, _fields) + output.RowSeparator);
     }
 }

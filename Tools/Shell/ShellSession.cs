@@ -256,10 +256,10 @@ internal sealed class ShellSession : IAsyncDisposable
         var printer = Output.CreatePrinter();
         printer.Begin([.. Enumerable.Range(0, reader.FieldCount).Select(reader.GetName)]);
         var differences = Output.Mode == OutputMode.Csv ? new CsvDifferences(reader) : null;
+        (printer as CsvPrinter)?.Differences = differences;
         while (await reader.ReadAsync(cancellation))
         {
             printer.Add(reader.Row!);
-            differences?.Add(reader.Row!);
         }
 
         printer.End();

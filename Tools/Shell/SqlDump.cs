@@ -208,10 +208,11 @@ internal sealed class SqlDump(ShellSession session, string[] patterns)
 
     /// <summary>
     /// Selects a column in the form that <see cref="LiteralOf"/> expects: text as its bytes, because invalid UTF-8 would be replaced in the
-    /// response, and blobs as hexadecimal text.
+    /// response, and blobs as hexadecimal text. Blobs sort after texts, and those after numbers; comparing is faster than <c>typeof</c>.
     /// </summary>
     private static string Exactly(string column) =>
-        $"CASE typeof({column}) WHEN 'text' THEN CAST({column} AS BLOB) WHEN 'blob' THEN hex({column}) ELSE {column} END";
+        $"CASE WHEN +{column} < '' COLLATE BINARY THEN {column} WHEN +{column} >= x'' COLLATE BINARY THEN hex({column}) "
+        + $"ELSE CAST({column} AS BLOB) END";
 
     /// <summary>Selects a column as an SQL literal, formatted by SQLite.</summary>
     private static string AsSql(string column) =>
@@ -271,8 +272,6 @@ internal sealed class SqlDump(ShellSession session, string[] patterns)
             return;
         }
 
-        var start = $"INSERT INTO {SqlName.Quote(table.Name)} ({string.Join(", ", table.Columns)}) VALUES";
-
         // SQLite treats an INSERT of several rows as a SELECT, which may not have that many columns.
         var isWide = table.Columns.Count > ColumnsOfSelect;
 
@@ -283,17 +282,22 @@ internal sealed class SqlDump(ShellSession session, string[] patterns)
         }
 
         _insertTable = position;
-        _insert.Append(_insert.Length == 0 ? start + "\n(" : ",\n(");
-        _insert.AppendJoin(", ", row.Skip(1).Take(Math.Min(table.Columns.Count, ColumnsOfSelect)).Select(ValueOf));
+        _insert.Append(
+            _insert.Length > 0 ? ",\n(" : $"INSERT INTO {SqlName.Quote(table.Name)} ({string.Join(", ", table.Columns)}) VALUES\n("
+        );
+        for (var i = 0; i < Math.Min(table.Columns.Count, ColumnsOfSelect); i++)
+        {
+            var literal = LiteralOf(row[i + 1]);
+            _insert.Append(i > 0 ? ", " : "");
+            _insert.Append(table.Converters.TryGetValue(table.Columns[i], out var function) ? $"{function}({literal})" : literal);
+        }
+
         if (isWide)
         {
             _insert.Append(", ").Append(row[ColumnsOfSelect + 1].Text);
         }
 
         _insert.Append(')');
-
-        string ValueOf(SqlValue value, int column) =>
-            table.Converters.TryGetValue(table.Columns[column], out var function) ? $"{function}({LiteralOf(value)})" : LiteralOf(value);
     }
 
     private void EndInsert()

@@ -28,52 +28,29 @@ internal sealed class CsvRowsWriter(IBufferWriter<byte> output)
             _ => throw new ArgumentOutOfRangeException(nameof(value), value.Kind, null),
         };
 
-    /// <summary>Writes the line with the names of the columns.</summary>
-    public void Begin(IReadOnlyList<string> columns)
-    {
-        for (var i = 0; i < columns.Count; i++)
+    /// <summary>Returns the result of <see cref="FieldOf"/> as it stands in a file, with quotes if it needs them.</summary>
+    public static string Quote(string? field) =>
+        field switch
         {
-            Separate(i);
-            WriteText(columns[i]);
-        }
+            null => "",
 
-        output.Write("\r\n"u8);
-    }
+            // An import takes spaces around a name, or around a number, for padding.
+            [var first, ..] when !char.IsWhiteSpace(first) && !char.IsWhiteSpace(field[^1]) && !field.AsSpan().ContainsAny(_quoted) =>
+                field,
+            _ => $"\"{field.Replace("\"", "\"\"", StringComparison.Ordinal)}\"",
+        };
+
+    /// <summary>Writes the line with the names of the columns.</summary>
+    public void Begin(IReadOnlyList<string> columns) => Write([.. columns.Select(SqlValue.From)]);
 
     public void Write(SqlValue[] row)
     {
         for (var i = 0; i < row.Length; i++)
         {
-            Separate(i);
-            if (FieldOf(row[i]) is { } field)
-            {
-                WriteText(field);
-            }
+            output.Write(i > 0 ? ","u8 : []);
+            Encoding.UTF8.GetBytes(Quote(FieldOf(row[i])), output);
         }
 
         output.Write("\r\n"u8);
     }
-
-    private void Separate(int column)
-    {
-        if (column > 0)
-        {
-            output.Write(","u8);
-        }
-    }
-
-    private void WriteText(string text)
-    {
-        // An import takes spaces around a name, or around a number, for padding.
-        if (text.Length == 0 || text.AsSpan().ContainsAny(_quoted) || text.AsSpan().Trim().Length < text.Length)
-        {
-            WritePlain($"\"{text.Replace("\"", "\"\"", StringComparison.Ordinal)}\"");
-        }
-        else
-        {
-            WritePlain(text);
-        }
-    }
-
-    private void WritePlain(string text) => Encoding.UTF8.GetBytes(text, output);
 }
