@@ -7,6 +7,9 @@ namespace DistDb.Node.Cluster;
 /// <summary>Limits of interactive transactions.</summary>
 internal sealed record TransactionLimits
 {
+    /// <summary>A leader can repeat this many statements within a second.</summary>
+    public const int DefaultStatementsMax = 100_000;
+
     /// <summary>
     /// An interactive transaction that other clients wait for is rolled back if its own client sends nothing for this long. Default 5 s.
     /// </summary>
@@ -39,10 +42,8 @@ internal sealed record TransactionLimits
     /// </summary>
     public int CountMax { get; init; } = 1000;
 
-    /// <summary>
-    /// Maximum number of writing statements in an interactive transaction. Default 100,000, which a leader can repeat within a second.
-    /// </summary>
-    public int StatementsMax { get; init; } = 100_000;
+    /// <summary>Maximum number of writing statements in an interactive transaction.</summary>
+    public int StatementsMax { get; init; } = DefaultStatementsMax;
 
     /// <summary>Maximum bytes of SQL and parameters of an interactive transaction. Default: those of the largest request.</summary>
     public long BytesMax { get; init; } = MemoryBudget.DefaultRequestBytesMax;

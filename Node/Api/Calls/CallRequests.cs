@@ -2,6 +2,7 @@ using DistDb.Data.Calls;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
 using DistDb.Node.Api.Sessions;
+using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 
 namespace DistDb.Node.Api.Calls;
@@ -82,11 +83,13 @@ internal static class CallRequests
 
     private static List<Statement> StatementsOf(Call call)
     {
-        if (call.Statements.Count > HttpLimits.StatementsMax)
+        // A batch can be a whole transaction, which would otherwise come step by step, and block other writes several times as long.
+        var countMax = call.Kind == CallKind.Batch ? TransactionLimits.DefaultStatementsMax : HttpLimits.StatementsMax;
+        if (call.Statements.Count > countMax)
         {
             throw new RequestRejectedException(
                 FailureCode.TooLarge,
-                $"The command has more than {HttpLimits.StatementsMax} statements. Nothing was done; split it."
+                $"The command has more than {countMax} statements. Nothing was done; split it."
             );
         }
 

@@ -46,6 +46,18 @@ public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>,
     }
 
     [Fact]
+    public async Task A_whole_transaction_is_one_request_if_it_could_be_an_interactive_one()
+    {
+        static string Transaction(int count) => $"BEGIN; {string.Concat(Enumerable.Repeat("DELETE FROM t WHERE 0;", count))} COMMIT";
+
+        await _connection.ExecuteAsync(Transaction(10_001));
+        _requests.Take().Should().ContainSingle();
+
+        var tooMany = () => _connection.ExecuteAsync(string.Concat(Enumerable.Repeat("DELETE FROM t;", 100_001)));
+        await tooMany.Should().ThrowAsync<DistDbException>().WithMessage("*more than 100000 statements*");
+    }
+
+    [Fact]
     public async Task Thousands_of_named_parameters_are_bound()
     {
         var names = Enumerable.Range(0, 8000).Select(i => $"@p{i}").ToList();
