@@ -53,6 +53,7 @@ internal sealed class HranaBackend(
         var limits = new ReadLimits(Timeout)
         {
             RowsMax = long.MaxValue,
+            PacksRows = true,
             Memory = request.Memory,
             Caller = request.Access.Caller,
             AsOf = asOf,

@@ -12,7 +12,14 @@ namespace DistDb.Node.Api.Hrana;
 internal static class HranaJson
 {
     /// <summary>Hrana's values: objects with a type.</summary>
-    public static ValueFormat Values { get; } = new(WriteValue, BeginLongValue, PadsBase64: false);
+    public static ValueFormat Values { get; } = new(WriteValue, BeginValue, PadsBase64: false);
+
+    // The writer would otherwise search each of these for characters to escape, for each value of a result.
+    private static readonly JsonEncodedText _type = JsonEncodedText.Encode("type");
+    private static readonly JsonEncodedText _text = JsonEncodedText.Encode("text");
+    private static readonly JsonEncodedText _blob = JsonEncodedText.Encode("blob");
+    private static readonly JsonEncodedText _value = JsonEncodedText.Encode("value");
+    private static readonly JsonEncodedText _base64 = JsonEncodedText.Encode("base64");
 
     /// <summary>Parses the body of a request, which must be an object.</summary>
     public static JsonDocument Parse(byte[] body)
@@ -149,48 +156,51 @@ internal static class HranaJson
 
     private static void WriteValue(Utf8JsonWriter json, SqlValue value)
     {
-        json.WriteStartObject();
         switch (value.Kind)
         {
             case SqlValueKind.Null:
-                json.WriteString("type"u8, "null"u8);
+                json.WriteRawValue("""{"type":"null"}"""u8, skipInputValidation: true);
                 break;
-            case SqlValueKind.Integer:
-                json.WriteString("type"u8, "integer"u8);
-                json.WriteString("value"u8, value.Integer.ToString(CultureInfo.InvariantCulture));
-                break;
-            case SqlValueKind.Real:
-                json.WriteString("type"u8, "float"u8);
-                json.WritePropertyName("value"u8);
-                if (double.IsFinite(value.Real))
-                {
-                    json.WriteRawValue(SqlValueJson.RealText(value.Real));
-                }
-                else
-                {
-                    // JSON has no infinity. libSQL's server and Turso write null too.
-                    json.WriteNullValue();
-                }
-
+            case SqlValueKind.Integer or SqlValueKind.Real:
+                WriteNumber(json, value);
                 break;
             case SqlValueKind.Text:
-                json.WriteString("type"u8, "text"u8);
-                json.WriteString("value"u8, value.Text);
+                BeginValue(json, value.Kind);
+                json.WriteStringValue(value.Text);
+                json.WriteEndObject();
                 break;
             case SqlValueKind.Blob:
-                json.WriteString("type"u8, "blob"u8);
-                WriteBase64(json, value);
+                BeginValue(json, value.Kind);
+                json.WriteStringValue(Base64Of(value));
+                json.WriteEndObject();
                 break;
             default:
                 throw new ArgumentOutOfRangeException(nameof(value), value.Kind, null);
         }
-
-        json.WriteEndObject();
     }
 
-    /// <summary>Writes the member with a blob's bytes. libSQL's clients expect no padding.</summary>
-    public static void WriteBase64(Utf8JsonWriter json, SqlValue blob) =>
-        json.WriteString("base64"u8, Convert.ToBase64String(blob.Blob).TrimEnd('='));
+    /// <summary>Writes the whole object of a number as one token, because the writer costs more for each token than formatting does.</summary>
+    private static void WriteNumber(Utf8JsonWriter json, SqlValue number)
+    {
+        // The longest object has 51 bytes.
+        Span<byte> text = stackalloc byte[64];
+        int length;
+        if (number.Kind == SqlValueKind.Integer)
+        {
+            _ = Utf8.TryWrite(text, CultureInfo.InvariantCulture, $$"""{"type":"integer","value":"{{number.Integer}}"}""", out length);
+        }
+        else
+        {
+            // JSON has no infinity. libSQL's server and Turso write null too.
+            var real = double.IsFinite(number.Real) ? SqlValueJson.RealText(number.Real) : "null";
+            _ = Utf8.TryWrite(text, $$"""{"type":"float","value":{{real}}}""", out length);
+        }
+
+        json.WriteRawValue(text[..length], skipInputValidation: true);
+    }
+
+    /// <summary>Encodes the bytes of a blob. libSQL's clients expect no padding.</summary>
+    public static string Base64Of(SqlValue blob) => Convert.ToBase64String(blob.Blob).TrimEnd('=');
 
     public static async ValueTask WriteResultAsync(JsonOutput output, StatementResult result, bool wantRows, double elapsedMs)
     {
@@ -331,11 +341,11 @@ internal static class HranaJson
             _ => throw new HranaException($"\"{name}\" must be an array."),
         };
 
-    private static bool BeginLongValue(Utf8JsonWriter json, SqlValueKind kind)
+    private static bool BeginValue(Utf8JsonWriter json, SqlValueKind kind)
     {
         json.WriteStartObject();
-        json.WriteString("type"u8, kind == SqlValueKind.Text ? "text"u8 : "blob"u8);
-        json.WritePropertyName(kind == SqlValueKind.Text ? "value"u8 : "base64"u8);
+        json.WriteString(_type, kind == SqlValueKind.Text ? _text : _blob);
+        json.WritePropertyName(kind == SqlValueKind.Text ? _value : _base64);
         return true;
     }
 

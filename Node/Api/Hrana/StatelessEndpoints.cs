@@ -219,7 +219,7 @@ internal static class StatelessEndpoints
         }
 
         json.WriteStartObject();
-        HranaJson.WriteBase64(json, value);
+        json.WriteString("base64"u8, HranaJson.Base64Of(value));
         json.WriteEndObject();
     }
 

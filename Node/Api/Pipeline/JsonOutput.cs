@@ -91,11 +91,10 @@ internal sealed class JsonOutput : IDisposable
 
     /// <summary>Writes rows, one after the other.</summary>
     /// <param name="keys">The keys of rows as objects; null for arrays.</param>
-    public async ValueTask WriteRowsAsync(IReadOnlyList<SqlValue[]> rows, ValueFormat format, IReadOnlyList<string>? keys = null)
+    public async ValueTask WriteRowsAsync(IEnumerable<SqlValue[]> rows, ValueFormat format, IReadOnlyList<string>? keys = null)
     {
-        for (var number = 0; number < rows.Count; number++)
+        foreach (var row in rows)
         {
-            var row = rows[number];
             if (keys is null)
             {
                 Json.WriteStartArray();

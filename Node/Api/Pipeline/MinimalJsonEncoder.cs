@@ -17,12 +17,20 @@ internal sealed unsafe class MinimalJsonEncoder : JavaScriptEncoder
         '\\',
     ]);
 
+    private static readonly SearchValues<byte> _plainAscii = SearchValues.Create([
+        .. Enumerable.Range(0, 0x80).Where(c => !_escaped.Contains((char)c)).Select(c => (byte)c),
+    ]);
+
     public static MinimalJsonEncoder Instance { get; } = new();
 
     public override int MaxOutputCharactersPerInputCharacter => UnsafeRelaxedJsonEscaping.MaxOutputCharactersPerInputCharacter;
 
     public override int FindFirstCharacterToEncode(char* text, int textLength) =>
         new ReadOnlySpan<char>(text, textLength).IndexOfAny(_escaped);
+
+    // The base class decodes each character. That would be most of the time of writing a short name.
+    public override int FindFirstCharacterToEncodeUtf8(ReadOnlySpan<byte> utf8Text) =>
+        utf8Text.ContainsAnyExcept(_plainAscii) ? base.FindFirstCharacterToEncodeUtf8(utf8Text) : -1;
 
     public override bool WillEncode(int unicodeScalar) => unicodeScalar is < FirstPrintable or '"' or '\\';
 

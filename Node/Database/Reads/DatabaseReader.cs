@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using DistDb.Node.Commands;
 using DistDb.Node.Engine;
@@ -17,6 +18,11 @@ internal sealed class DatabaseReader : IDisposable
     /// error means that no rows are returned.
     /// </summary>
     private const int GatheredBytesMax = 256 * 1024;
+
+    private static readonly SearchValues<string> _integrityChecks = SearchValues.Create(
+        ["integrity_check", "quick_check"],
+        StringComparison.OrdinalIgnoreCase
+    );
 
     private readonly Connection _connection;
     private readonly StatementCache _statements;
@@ -223,11 +229,7 @@ internal sealed class DatabaseReader : IDisposable
     }
 
     private static bool MayCheckIntegrity(string sql) =>
-        sql.Contains("pragma", StringComparison.OrdinalIgnoreCase)
-        && (
-            sql.Contains("integrity_check", StringComparison.OrdinalIgnoreCase)
-            || sql.Contains("quick_check", StringComparison.OrdinalIgnoreCase)
-        );
+        sql.ContainsAny(_integrityChecks) && sql.Contains("pragma", StringComparison.OrdinalIgnoreCase);
 
     /// <summary>
     /// Takes a snapshot, and compiles a statement against its schema. If this succeeds, the snapshot lasts until <see cref="EndSnapshot"/>.
@@ -280,6 +282,7 @@ internal sealed class DatabaseReader : IDisposable
     private ReadOutcome BeginRead(PreparedStatement statement, StatementParameters parameters, ReadLimits limits)
     {
         RowCollector? rows = null;
+        PackedRows? packed = null;
         Failure? exceeded = null;
         var failure = _runner.Bind(statement, parameters);
         if (failure is not null)
@@ -287,15 +290,7 @@ internal sealed class DatabaseReader : IDisposable
             return new ReadOutcome.Failed(failure);
         }
 
-        var gatheredMax = limits.RowsMax is null ? GatheredBytesMax : long.MaxValue;
-        failure = FetchChecked(
-            statement,
-            ref rows,
-            limits.Memory,
-            all =>
-                (exceeded = RowFailure(all) ?? GatheringFailure(all, limits) ?? MemoryFailure(all)) is not null || all.Bytes >= gatheredMax,
-            out var isDone
-        );
+        failure = FetchChecked(statement, ref rows, limits.Memory, IsEnough, out var isDone);
         failure ??= exceeded ?? MemoryFailure(rows);
         if (failure is not null)
         {
@@ -304,9 +299,21 @@ internal sealed class DatabaseReader : IDisposable
         }
 
         // PRAGMA and EXPLAIN may have no columns if they return nothing.
-        var first = rows.ToRowSet();
+        var first = packed?.ToRowSet(rows) ?? rows.ToRowSet();
         rows.Take();
         return isDone ? new ReadOutcome.RowsRead(first) : new ReadOutcome.RowsBegun(first, new(this, statement, rows));
+
+        bool IsEnough(RowCollector all)
+        {
+            exceeded = RowFailure(all) ?? GatheringFailure(all, limits) ?? MemoryFailure(all);
+            var isLarge = all.Bytes >= GatheredBytesMax;
+            if (isLarge && limits is { RowsMax: not null, PacksRows: true })
+            {
+                (packed ??= new()).Receive(all);
+            }
+
+            return exceeded is not null || (isLarge && limits.RowsMax is null);
+        }
     }
 
     /// <summary>Calls <see cref="StatementRunner.Fetch"/>, and checks what virtual tables read meanwhile.</summary>

@@ -18,6 +18,12 @@ internal sealed record ReadLimits
     /// </summary>
     public long? RowsMax { get; init; }
 
+    /// <summary>
+    /// Whether a large buffered result becomes <see cref="PackedRows"/>. This is for callers that enumerate the rows once, and do not need
+    /// the <see cref="RowSet.Types"/>.
+    /// </summary>
+    public bool PacksRows { get; init; }
+
     /// <summary>Who has sent the query. Only clients' queries are listed as activity, and counted in the statistics.</summary>
     public Caller Caller { get; init; }
 

@@ -36,6 +36,20 @@ public sealed class RowsWriterTests
                     + "3.0,\"ż😀 \"\r\n"
             );
 
+    [Fact]
+    public void The_longest_numbers_fit_the_JSON_of_libSQL()
+    {
+        SqlValue[] row = [SqlValue.From(long.MinValue), SqlValue.From(-2.2250738585072014E-308), SqlValue.From(double.NegativeInfinity)];
+        JsonOutput
+            .ToElement(output => output.WriteRowsAsync([row], HranaJson.Values))
+            .GetRawText()
+            .Should()
+            .Be(
+                """[{"type":"integer","value":"-9223372036854775808"},{"type":"float","value":-2.2250738585072014E-308},"""
+                    + """{"type":"float","value":null}]"""
+            );
+    }
+
     /// <param name="length">Values of more than 12,288 characters or bytes are written in pieces.</param>
     [Theory]
     [InlineData(12_288)]

@@ -45,6 +45,23 @@ public sealed class RowCursorTests : IDisposable
     }
 
     [Fact]
+    public async Task Packed_rows_have_the_same_values_and_limits_as_other_buffered_rows()
+    {
+        const string Values = "n, n / 7.0, NULL, '', 'ż' || n, CAST(x'ff' AS TEXT), zeroblob(iif(n = 2500, 100000, n % 3))";
+        var (plain, sql) = (new ReadLimits(_forEver) { RowsMax = long.MaxValue }, $"SELECT {Values} FROM ({Many}) LIMIT 4000");
+        var packed = plain with { PacksRows = true };
+        var expected = ((ReadOutcome.RowsRead)await QueryAsync(sql, plain)).Rows.Rows;
+
+        var rows = ((ReadOutcome.RowsRead)await QueryAsync(sql, packed)).Rows.Rows;
+
+        rows.Should().BeOfType<PackedRows>().And.Equal(expected, (one, other) => one.SequenceEqual(other));
+        rows.Count.Should().Be(4000);
+        rows[3999].Should().Equal(expected[3999]);
+        ((ReadOutcome.Failed)await QueryAsync(Many, packed)).Failure.Code.Should().Be(FailureCode.TooLarge);
+        ((ReadOutcome.Failed)await QueryAsync(sql, packed with { RowsMax = 3999 })).Failure.Code.Should().Be(FailureCode.TooLarge);
+    }
+
+    [Fact]
     public async Task All_rows_are_from_the_same_commit()
     {
         _database.Do("CREATE TABLE t(a)", $"INSERT INTO t SELECT t FROM ({Many})");
