@@ -100,16 +100,62 @@ internal sealed class ReadPool : IDisposable
     public async Task<ReadOutcome> QueryAsync(Statement statement, ReadLimits limits, CancellationToken cancellationToken)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _dropped.Token);
+        using var stopSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _dropped.Token);
+        var (stop, started) = (stopSource.Token, _runtime.Time.GetTimestamp());
+        var isWrite = WriteSyntax.IsWrite(statement.Sql);
+        var free = isWrite ? _freeToCompile : _free;
+        DatabaseReader? reader = null;
+        var holdsPlace = false;
         try
         {
-            return await QueryAsync(statement, limits, stop.Token, cancellationToken);
+            holdsPlace = await _runtime.EnterAsync(free, limits.Time, stop);
+            using var slot = holdsPlace ? await EnterAsync(isWrite, limits.Memory?.Share, Left(limits.Time, started), stop) : null;
+            if (slot is null)
+            {
+                return new ReadOutcome.Failed(Busy);
+            }
+
+            Take(ref reader);
+            ReadOutcome outcome;
+            var outdated = Volatile.Read(ref _outdated).Token;
+            using (stop.UnsafeRegister(static r => ((DatabaseReader)r!).Interrupt(), reader))
+            using (outdated.UnsafeRegister(static r => ((DatabaseReader)r!).Interrupt(), reader))
+            {
+                outcome = reader.Begin(statement, limits, Left(limits.Time, started), stop);
+            }
+
+            switch (outcome)
+            {
+                case ReadOutcome.RowsBegun { Rest: var rest }:
+                    var left = Left(limits.Time, started);
+                    rest.Lend(_runtime, left, GiveBackLater(reader, free), ClosingFailure, cancellationToken, _closing.Token, outdated);
+                    rest.Threads = (_options.QueryThreads, limits.Memory?.Share ?? _path);
+                    rest.SlowReaders = _slowReaders;
+                    holdsPlace = false;
+                    break;
+                case ReadOutcome.Failed:
+                    // SQLite does not always report an interrupt.
+                    stop.ThrowIfCancellationRequested();
+                    return outdated.IsCancellationRequested ? new ReadOutcome.Failed(Outdated) : outcome;
+            }
+
+            return outcome;
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             ObjectDisposedException.ThrowIf(_isReplaced, this);
             return new ReadOutcome.Failed(Dropped);
         }
+        finally
+        {
+            if (holdsPlace)
+            {
+                GiveBack(reader, free);
+            }
+        }
+
+        // A lambda in the method itself would cost every query an allocation.
+        Action GiveBackLater(DatabaseReader lent, SemaphoreSlim place) => () => GiveBack(lent, place);
     }
 
     /// <summary>Reads the next changes of the database as soon as a connection is free.</summary>
@@ -311,75 +357,6 @@ internal sealed class ReadPool : IDisposable
 
         var left = limit - _runtime.Time.GetElapsedTime(started);
         return left > TimeSpan.Zero ? left : TimeSpan.Zero;
-    }
-
-    /// <param name="stop">Cancelled when the client has disconnected or the database is dropped.</param>
-    /// <param name="client">Cancelled when the client has disconnected.</param>
-    private async ValueTask<ReadOutcome> QueryAsync(
-        Statement statement,
-        ReadLimits limits,
-        CancellationToken stop,
-        CancellationToken client
-    )
-    {
-        var started = _runtime.Time.GetTimestamp();
-        var isWrite = WriteSyntax.IsWrite(statement.Sql);
-        var free = isWrite ? _freeToCompile : _free;
-        if (!await _runtime.EnterAsync(free, limits.Time, stop))
-        {
-            return new ReadOutcome.Failed(Busy);
-        }
-
-        DatabaseReader? reader = null;
-        var isLent = false;
-        try
-        {
-            using var slot = await EnterAsync(isWrite, limits.Memory?.Share, Left(limits.Time, started), stop);
-            if (slot is null)
-            {
-                return new ReadOutcome.Failed(Busy);
-            }
-
-            Take(ref reader);
-            ReadOutcome outcome;
-            var outdated = Volatile.Read(ref _outdated).Token;
-            using (stop.UnsafeRegister(static r => ((DatabaseReader)r!).Interrupt(), reader))
-            using (outdated.UnsafeRegister(static r => ((DatabaseReader)r!).Interrupt(), reader))
-            {
-                outcome = reader.Begin(statement, limits, Left(limits.Time, started), stop);
-            }
-
-            switch (outcome)
-            {
-                case ReadOutcome.RowsBegun { Rest: var rest }:
-                    rest.Lend(
-                        _runtime,
-                        Left(limits.Time, started),
-                        () => GiveBack(reader, free),
-                        ClosingFailure,
-                        client,
-                        _closing.Token,
-                        outdated
-                    );
-                    rest.Threads = (_options.QueryThreads, limits.Memory?.Share ?? _path);
-                    rest.SlowReaders = _slowReaders;
-                    isLent = true;
-                    break;
-                case ReadOutcome.Failed:
-                    // SQLite does not always report an interrupt.
-                    stop.ThrowIfCancellationRequested();
-                    return outdated.IsCancellationRequested ? new ReadOutcome.Failed(Outdated) : outcome;
-            }
-
-            return outcome;
-        }
-        finally
-        {
-            if (!isLent)
-            {
-                GiveBack(reader, free);
-            }
-        }
     }
 
     /// <param name="held">Receives a semaphore each time that one is acquired.</param>

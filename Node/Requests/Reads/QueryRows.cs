@@ -18,27 +18,18 @@ internal sealed class QueryRows : IDisposable
     private readonly RowCursor _rows;
     private readonly RunningReads.Read? _activity;
     private readonly DatabaseLease _lease;
-    private readonly Func<DatabaseLease, Func<RowBatch>, RowBatch?> _read;
-    private readonly Func<Failure> _closed;
+    private readonly ReadGuard _guard;
 
     /// <param name="lease">The database that is read.</param>
-    /// <param name="read">Reads a batch; returns null if the content was found to be bad.</param>
-    /// <param name="closed">The error for clients in that case.</param>
+    /// <param name="guard">Checks that its content is still trusted.</param>
     /// <param name="activity">The query's activity, which ends when these rows are disposed; null for the node's own query.</param>
-    internal QueryRows(
-        RowCursor rows,
-        DatabaseLease lease,
-        Func<DatabaseLease, Func<RowBatch>, RowBatch?> read,
-        Func<Failure> closed,
-        RunningReads.Read? activity
-    )
+    internal QueryRows(RowCursor rows, DatabaseLease lease, ReadGuard guard, RunningReads.Read? activity)
     {
         _activity = activity;
         _activity?.WaitsFor = Client;
         _rows = rows;
         _lease = lease;
-        _read = read;
-        _closed = closed;
+        _guard = guard;
     }
 
     /// <inheritdoc cref="RowCursor.Stopped"/>
@@ -59,7 +50,7 @@ internal sealed class QueryRows : IDisposable
         _activity?.WaitsFor = null;
         try
         {
-            batch = _read(_lease, () => _rows.Next(packed)) ?? new([], IsLast: true, _closed());
+            batch = _guard.ReadOn(_lease, () => _rows.Next(packed)) ?? new([], IsLast: true, _guard.Unavailable(_lease.Name));
         }
         catch (OperationCanceledException) when (_activity is { IsCancelled: true })
         {
