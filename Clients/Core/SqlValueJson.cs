@@ -24,7 +24,7 @@ internal static class SqlValueJson
                 break;
             case SqlValueKind.Real:
                 Span<char> text = stackalloc char[RealCharsMax];
-                json.WriteRawValue(FormatReal(value.Real, text));
+                json.WriteRawValue(FormatReal(value.Real, text), skipInputValidation: true);
                 break;
             case SqlValueKind.Text:
                 json.WriteStringValue(value.Text);
@@ -60,6 +60,16 @@ internal static class SqlValueJson
         if (double.IsInfinity(value))
         {
             return value > 0 ? "9e999" : "-9e999";
+        }
+
+        // Most stored reals are prices or measurements. No two numbers of up to 15 digits are the same double, so if their few decimals
+        // give the value back, those are its shortest text, and the costly search for it is not needed.
+        var (size, scaled) = (Math.Abs(value), Math.Round(Math.Abs(value) * 1e6));
+        if (size is >= 1e-4 and < 1e9 && scaled / 1e6 == size)
+        {
+            var (whole, fraction) = Math.DivRem((long)scaled, 1_000_000);
+            _ = text.TryWrite(CultureInfo.InvariantCulture, $"{(value < 0 ? "-" : "")}{whole}.{fraction:D6}", out var count);
+            return fraction == 0 ? text[..(count - 5)] : text[..count].TrimEnd('0');
         }
 
         value.TryFormat(text, out var length, "R", CultureInfo.InvariantCulture);

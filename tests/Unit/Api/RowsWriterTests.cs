@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Globalization;
 using System.Text;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Hrana;
@@ -81,6 +82,24 @@ public sealed class RowsWriterTests
     {
         var powers = Enumerable.Range(-1074, 2098).SelectMany(exponent => (double[])[Math.ScaleB(1, exponent), Math.ScaleB(-1, exponent)]);
         powers.Where(x => SqlValueJson.ReadNumber(Encoding.UTF8.GetBytes(SqlValueJson.RealText(x))).Real != x).Should().BeEmpty();
+    }
+
+    [Fact]
+    public void Reals_with_few_decimals_have_their_shortest_text()
+    {
+        var random = new Random(1);
+        var reals =
+            from digits in Enumerable.Range(1, 17)
+            from decimals in Enumerable.Range(0, 9)
+            from whole in Enumerable.Range(0, 50).Select(i => i == 0 ? 1 : random.NextInt64((long)Math.Pow(10, digits)))
+            let real = whole / Math.Pow(10, decimals)
+            from near in (double[])[real, -real, Math.BitIncrement(real)]
+            select near;
+        foreach (var real in reals)
+        {
+            var shortest = real.ToString("R", CultureInfo.InvariantCulture);
+            SqlValueJson.RealText(real).Should().Be(shortest.ContainsAny('.', 'E') ? shortest : $"{shortest}.0");
+        }
     }
 
     [Theory]
