@@ -13,6 +13,9 @@ internal readonly record struct ScriptStatement(string Text, int Line);
 /// </summary>
 internal sealed class StatementSplitter
 {
+    /// <summary>Enough for <see cref="IsTrigger"/>.</summary>
+    private const int FirstWordCount = 6;
+
     /// <summary>SQL's white space. SQLite treats any other character, such as a no-break space, as part of a name.</summary>
     private static readonly char[] _blanks = [' ', '\t', '\n', '\f', '\r'];
 
@@ -93,14 +96,9 @@ internal sealed class StatementSplitter
     /// <returns>The statements that are now complete.</returns>
     public IEnumerable<ScriptStatement> Add(string piece)
     {
-        foreach (var c in piece)
+        for (var position = 0; TakeStatement(piece, ref position); )
         {
-            if (Take(c))
-            {
-                yield return Finish();
-            }
-
-            Line += c == '\n' ? 1 : 0;
+            yield return Finish();
         }
     }
 
@@ -137,6 +135,32 @@ internal sealed class StatementSplitter
         _afterSemicolon = _afterEnd = false;
         _previous = '\0';
         return statement;
+    }
+
+    /// <summary>Takes characters up to the end of the next statement, and returns whether the piece contains that end.</summary>
+    private bool TakeStatement(string piece, ref int position)
+    {
+        while (position < piece.Length)
+        {
+            // Most of a dump is quoted text, in which only the closing quote matters.
+            if (_state == State.Quoted && piece.AsSpan(position).IndexOf(_closing) is not 0 and var end)
+            {
+                var length = end > 0 ? end : piece.Length - position - 1;
+                _text.Append(piece, position, length);
+                Line += piece.AsSpan(position, length).Count('\n');
+                position += length;
+            }
+
+            var c = piece[position++];
+            if (Take(c))
+            {
+                return true;
+            }
+
+            Line += c == '\n' ? 1 : 0;
+        }
+
+        return false;
     }
 
     /// <returns>Whether the character ends a statement.</returns>
@@ -205,13 +229,14 @@ internal sealed class StatementSplitter
             _closing = c == '[' ? ']' : c;
         }
 
-        if (!_blanks.Contains(c) && c is not ('-' or '/'))
+        var isBlank = c <= ' ' && _blanks.Contains(c);
+        if (!isBlank && c is not ('-' or '/'))
         {
             _afterSemicolon = c == ';';
             _afterEnd = false;
         }
 
-        if (c != ';' && !_blanks.Contains(c))
+        if (c != ';' && !isBlank)
         {
             Begin(c);
         }
@@ -230,9 +255,10 @@ internal sealed class StatementSplitter
             return;
         }
 
-        var word = _word.ToString().ToUpperInvariant();
+        // Later words matter only if they are an END after a semicolon, and a dump has millions of them.
+        var word = _first.Count < FirstWordCount || _afterSemicolon ? _word.ToString().ToUpperInvariant() : "";
         _word.Clear();
-        if (_first.Count < 6)
+        if (_first.Count < FirstWordCount)
         {
             _first.Add(word);
         }
