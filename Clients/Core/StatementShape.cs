@@ -42,7 +42,7 @@ internal record StatementShape
     public bool ChangesRows => IsChangeOfRows(Verb);
 
     /// <summary>Whether it is a query that calls <c>total_changes()</c>.</summary>
-    public bool ReadsTotalChanges => Sql.Contains("total_changes", StringComparison.OrdinalIgnoreCase) && IsRead && Calls("total_changes");
+    public bool ReadsTotalChanges => IsRead && Sql.Contains("total_changes", StringComparison.OrdinalIgnoreCase) && Calls("total_changes");
 
     /// <summary>Whether the <see cref="SqlSession"/> executes it, not a node.</summary>
     public bool IsOfSession => Control is not null || Pragma is { IsOfSession: true };

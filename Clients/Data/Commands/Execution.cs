@@ -111,7 +111,18 @@ internal sealed class Execution
         StatementResult result;
         try
         {
-            result = await FetchAsync(cancellation).ConfigureAwait(false);
+            if (Snapshot is not null)
+            {
+                result = (await Snapshot.SendAsync([_statements[_next]], _timeout, cancellation).ConfigureAwait(false))[0];
+            }
+            else if (_results is null && _session.Sql.IsAutocommit && _statements.All(each => !each.IsOfSession && each.IsRead))
+            {
+                result = await QueryAsync(_statements[_next], streams: true, cancellation).ConfigureAwait(false);
+            }
+            else
+            {
+                result = (_results ??= await RunAllAsync(cancellation).ConfigureAwait(false))[_next];
+            }
         }
         catch (DistDbException e) when (_session.HadTemporaryTables && e.Message.StartsWith("no such table", StringComparison.Ordinal))
         {
@@ -163,22 +174,6 @@ internal sealed class Execution
             ChangedRowCount = Math.Max(ChangedRowCount, 0) + (result.RowsAffected ?? 0);
             Executed?.Invoke(_next, result.RowsAffected ?? 0);
         }
-    }
-
-    private async ValueTask<StatementResult> FetchAsync(CancellationToken cancellation)
-    {
-        if (Snapshot is not null)
-        {
-            return (await Snapshot.SendAsync([_statements[_next]], _timeout, cancellation).ConfigureAwait(false))[0];
-        }
-
-        if (_results is null && _session.Sql.IsAutocommit && _statements.All(statement => !statement.IsOfSession && statement.IsRead))
-        {
-            return await QueryAsync(_statements[_next], streams: true, cancellation).ConfigureAwait(false);
-        }
-
-        _results ??= await RunAllAsync(cancellation).ConfigureAwait(false);
-        return _results[_next];
     }
 
     private async Task<IReadOnlyList<StatementResult>> RunAllAsync(CancellationToken cancellation)
