@@ -117,12 +117,12 @@ internal static class ChangesTool
         }
 
         /// <summary>Reads events until the node ends the stream.</summary>
-        private async Task<bool> TakeAsync(Stream stream, Action lives)
+        private async Task<bool> TakeAsync(Stream stream, Action lives, CancellationToken cancellation)
         {
             _hasFollowed = true;
             using var reader = new StreamReader(stream);
             var (name, data, id) = ("", "", _lastId);
-            while (!_isOver && await reader.ReadLineAsync() is { } line)
+            while (!_isOver && await reader.ReadLineAsync(cancellation) is { } line)
             {
                 lives();
                 if (line.Length == 0)

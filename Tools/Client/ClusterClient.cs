@@ -224,7 +224,7 @@ internal sealed class ClusterClient : IDisposable
         Uri node,
         string path,
         string? lastId,
-        Func<Stream, Action, Task<T>> take,
+        Func<Stream, Action, CancellationToken, Task<T>> take,
         CancellationToken cancellation
     )
     {
@@ -237,19 +237,7 @@ internal sealed class ClusterClient : IDisposable
         return SendAsync(
             node,
             request,
-            async (_, stream, timeoutSource) =>
-            {
-                // Closing the stream ends a blocked read, even if the reader has no cancellation token.
-                using var end = timeoutSource.Token.Register(stream.Dispose);
-                try
-                {
-                    return await take(stream, () => timeoutSource.CancelAfter(_timeout));
-                }
-                catch (Exception e) when (e is IOException or ObjectDisposedException && timeoutSource.IsCancellationRequested)
-                {
-                    throw new OperationCanceledException(null, e, timeoutSource.Token);
-                }
-            },
+            (_, stream, timeoutSource) => take(stream, () => timeoutSource.CancelAfter(_timeout), timeoutSource.Token),
             cancellation
         );
     }
