@@ -109,7 +109,7 @@ internal sealed record ProviderJob(string Name, string Description, Access Acces
         {
             await using var command = await session.CommandAsync("SELECT * FROM items WHERE id = @p0", item.Id);
             await using var reader = await command.ExecuteReaderAsync();
-            trial.Expect("a row", await reader.ReadAsync() ? Item.Read(reader) : null, item);
+            Trial.Expect("a row", await reader.ReadAsync() ? Item.Read(reader) : null, item);
         }
     }
 
@@ -158,7 +158,7 @@ internal sealed record ProviderJob(string Name, string Description, Access Acces
     {
         var item = trial.Data.Items[number % Item.FewCount];
         query.Parameters[0].Value = item.Id;
-        trial.Expect("a note", query.ExecuteScalar(), item.Note);
+        Trial.Expect("a note", query.ExecuteScalar(), item.Note);
     }
 
     private static async Task ReadAllAsync(Trial trial, Target target, int count)
@@ -170,10 +170,10 @@ internal sealed record ProviderJob(string Name, string Description, Access Acces
         for (; await reader.ReadAsync(); found++)
         {
             var item = Item.Read(reader);
-            trial.Expect("a row", item, trial.Data.Items[item.Id - 1]);
+            Trial.Expect("a row", item, trial.Data.Items[item.Id - 1]);
         }
 
-        trial.Expect("the number of rows", found, count);
+        Trial.Expect("the number of rows", found, count);
     }
 
     private static async Task InsertAsync(Trial trial, Target target, int count)
@@ -207,7 +207,7 @@ internal sealed record ProviderJob(string Name, string Description, Access Acces
         foreach (var item in trial.Scattered(count))
         {
             await using var catalog = new Catalog(target.EntityOptions);
-            trial.Expect("an entity", await catalog.Set<Item>().FindAsync(item.Id), item);
+            Trial.Expect("an entity", await catalog.Set<Item>().FindAsync(item.Id), item);
         }
     }
 
@@ -215,7 +215,7 @@ internal sealed record ProviderJob(string Name, string Description, Access Acces
     {
         await using var catalog = new Catalog(target.EntityOptions);
         var items = await catalog.Set<Item>().AsNoTracking().ToListAsync();
-        trial.Expect("the number of correct entities", items.Count(item => item == trial.Data.Items[item.Id - 1]), count);
+        Trial.Expect("the number of correct entities", items.Count(item => item == trial.Data.Items[item.Id - 1]), count);
     }
 
     private static async Task SaveEntitiesAsync(Trial trial, Target target, int count)
@@ -242,7 +242,7 @@ internal sealed record ProviderJob(string Name, string Description, Access Acces
         await using var session = new Session(target);
         foreach (var id in Enumerable.Range(0, 10).Select(i => i * count / 10))
         {
-            trial.Expect("the nearest row", await session.NumberAsync("SELECT id FROM vector_top_k('near', @p0, 10)", VectorOf(id)), id);
+            Trial.Expect("the nearest row", await session.NumberAsync("SELECT id FROM vector_top_k('near', @p0, 10)", VectorOf(id)), id);
         }
     }
 

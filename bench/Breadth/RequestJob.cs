@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Net.Http.Json;
 using System.Text.Json;
 using DistDb.Bench.Applications;
 
@@ -88,7 +87,7 @@ internal sealed record RequestJob(string Name, string Description, bool IsLibSql
     {
         foreach (var item in trial.Scattered(trial.RowCount / ReadDivisor))
         {
-            trial.Expect(
+            Trial.Expect(
                 "a quantity",
                 await sendAsync("SELECT quantity, price, name, note FROM items WHERE id = @p0", item.Id),
                 item.Quantity
@@ -107,12 +106,12 @@ internal sealed record RequestJob(string Name, string Description, bool IsLibSql
     private static async Task BrowseAsync(Trial trial, SendAsync sendAsync)
     {
         var items = trial.Data.Items;
-        trial.Expect("the count", await sendAsync("SELECT count(*) FROM items"), items.Count);
-        trial.Expect("the first row", await sendAsync("SELECT * FROM items ORDER BY id LIMIT 100"), 1);
+        Trial.Expect("the count", await sendAsync("SELECT count(*) FROM items"), items.Count);
+        Trial.Expect("the first row", await sendAsync("SELECT * FROM items ORDER BY id LIMIT 100"), 1);
         var cheapest = await sendAsync("SELECT * FROM items ORDER BY price, id LIMIT 100");
-        trial.Expect("the cheapest row", cheapest, items.MinBy(item => item.Price)!.Id);
+        Trial.Expect("the cheapest row", cheapest, items.MinBy(item => item.Price)!.Id);
         var found = await sendAsync("SELECT count(*) FROM items WHERE note LIKE @p0", "%paid%");
-        trial.Expect("the filtered count", found, items.Count(item => item.Note.Contains("paid", StringComparison.Ordinal)));
+        Trial.Expect("the filtered count", found, items.Count(item => item.Note.Contains("paid", StringComparison.Ordinal)));
     }
 
     private static object ToLibSql(object value) =>

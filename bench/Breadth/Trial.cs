@@ -31,7 +31,7 @@ internal sealed record Trial(Site Site, Dataset Data, string Work)
     }
 
     /// <exception cref="ToolException">The values differ.</exception>
-    public void Expect<T>(string what, T found, T expected)
+    public static void Expect<T>(string what, T found, T expected)
     {
         if (!EqualityComparer<T>.Default.Equals(found, expected))
         {

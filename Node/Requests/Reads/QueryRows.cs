@@ -1,6 +1,5 @@
 using DistDb.Data.Core;
 using DistDb.Node.Cluster.Monitoring;
-using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
 using DistDb.Node.Engine;
