@@ -179,7 +179,7 @@ internal static class HranaJson
         }
     }
 
-    /// <summary>Writes the whole object of a number as one token, because the writer costs more for each token than formatting does.</summary>
+    /// <summary>Writes the whole object of a number as one token, because each token costs more than the formatting.</summary>
     private static void WriteNumber(Utf8JsonWriter json, SqlValue number)
     {
         // The longest object has 51 bytes.
