@@ -1,3 +1,4 @@
+using System.Data.Common;
 using System.Runtime.InteropServices;
 using DistDb.Bench.Applications;
 using DistDb.Bench.Provider;
@@ -20,7 +21,7 @@ internal enum Access
 
 /// <summary>A job that runs the same C# code on each system, with one caller.</summary>
 /// <param name="Access">The way to DistDb.</param>
-/// <param name="RunAsync">The measured code. Its last argument is the dataset's size divided by the <see cref="BreadthJob.Divisor"/>.</param>
+/// <param name="RunAsync">The measured code. Its last argument is the number of rows or operations.</param>
 internal sealed record ProviderJob(string Name, string Description, Access Access, Func<Trial, Target, int, Task> RunAsync)
     : BreadthJob(Name, Description)
 {
@@ -73,6 +74,7 @@ internal sealed record ProviderJob(string Name, string Description, Access Acces
     private static ProviderJob[] InApplication(string name, string how, Access access) =>
         [
             Reading($"{name}-page", $"pages of {PageReads} reads {how}", access, ReadPagesAsync, divisor: 100),
+            Reading($"{name}-prepared", $"reads with one prepared command {how}", access, ReadPreparedAsync, divisor: 10),
             Reading($"{name}-rows", $"a result {how}", access, ReadAllAsync, divisor: 1),
             Writing($"{name}-insert", $"single inserts {how}", access, InsertAsync, divisor: 300),
             Writing($"{name}-transaction", $"inserts in a transaction {how}", access, InsertTogetherAsync, divisor: 30),
@@ -107,11 +109,11 @@ internal sealed record ProviderJob(string Name, string Description, Access Acces
         {
             await using var command = await session.CommandAsync("SELECT * FROM items WHERE id = @p0", item.Id);
             await using var reader = await command.ExecuteReaderAsync();
-            trial.Expect("a row", await reader.ReadAsync() ? Item.Read(reader) : null, item);
+            Trial.Expect("a row", await reader.ReadAsync() ? Item.Read(reader) : null, item);
         }
     }
 
-    /// <summary>Opens a connection for each page, and makes blocking calls, as code for SQLite does. The rows fit into every cache.</summary>
+    /// <summary>Opens a connection for each page, and makes blocking calls, as code for SQLite does.</summary>
     private static Task ReadPagesAsync(Trial trial, Target target, int count)
     {
         for (var page = 0; page < count; page++)
@@ -120,17 +122,43 @@ internal sealed record ProviderJob(string Name, string Description, Access Acces
             connection.Open();
             for (var i = 0; i < PageReads; i++)
             {
-                var item = trial.Data.Items[(page + (i * 47)) % Item.FewCount];
-                using var command = connection.CreateCommand();
-                command.CommandText = "SELECT note FROM items WHERE id = @id";
-                var parameter = command.CreateParameter();
-                (parameter.ParameterName, parameter.Value) = ("@id", item.Id);
-                command.Parameters.Add(parameter);
-                trial.Expect("a note", command.ExecuteScalar(), item.Note);
+                using var command = CreateNoteQuery(connection);
+                ReadNote(trial, command, page + (i * 47));
             }
         }
 
         return Task.CompletedTask;
+    }
+
+    /// <summary>This is the cheapest way to read a file, because SQLite compiles nothing.</summary>
+    private static Task ReadPreparedAsync(Trial trial, Target target, int count)
+    {
+        using var connection = target.Connect();
+        connection.Open();
+        using var command = CreateNoteQuery(connection);
+        for (var i = 0; i < count; i++)
+        {
+            ReadNote(trial, command, i * 47);
+        }
+
+        return Task.CompletedTask;
+    }
+
+    private static DbCommand CreateNoteQuery(DbConnection connection)
+    {
+        var command = connection.CreateCommand();
+        command.CommandText = "SELECT note FROM items WHERE id = @id";
+        var parameter = command.CreateParameter();
+        parameter.ParameterName = "@id";
+        command.Parameters.Add(parameter);
+        return command;
+    }
+
+    private static void ReadNote(Trial trial, DbCommand query, int number)
+    {
+        var item = trial.Data.Items[number % Item.FewCount];
+        query.Parameters[0].Value = item.Id;
+        Trial.Expect("a note", query.ExecuteScalar(), item.Note);
     }
 
     private static async Task ReadAllAsync(Trial trial, Target target, int count)
@@ -142,10 +170,10 @@ internal sealed record ProviderJob(string Name, string Description, Access Acces
         for (; await reader.ReadAsync(); found++)
         {
             var item = Item.Read(reader);
-            trial.Expect("a row", item, trial.Data.Items[item.Id - 1]);
+            Trial.Expect("a row", item, trial.Data.Items[item.Id - 1]);
         }
 
-        trial.Expect("the number of rows", found, count);
+        Trial.Expect("the number of rows", found, count);
     }
 
     private static async Task InsertAsync(Trial trial, Target target, int count)
@@ -179,7 +207,7 @@ internal sealed record ProviderJob(string Name, string Description, Access Acces
         foreach (var item in trial.Scattered(count))
         {
             await using var catalog = new Catalog(target.EntityOptions);
-            trial.Expect("an entity", await catalog.Set<Item>().FindAsync(item.Id), item);
+            Trial.Expect("an entity", await catalog.Set<Item>().FindAsync(item.Id), item);
         }
     }
 
@@ -187,7 +215,7 @@ internal sealed record ProviderJob(string Name, string Description, Access Acces
     {
         await using var catalog = new Catalog(target.EntityOptions);
         var items = await catalog.Set<Item>().AsNoTracking().ToListAsync();
-        trial.Expect("the number of correct entities", items.Count(item => item == trial.Data.Items[item.Id - 1]), count);
+        Trial.Expect("the number of correct entities", items.Count(item => item == trial.Data.Items[item.Id - 1]), count);
     }
 
     private static async Task SaveEntitiesAsync(Trial trial, Target target, int count)
@@ -214,7 +242,7 @@ internal sealed record ProviderJob(string Name, string Description, Access Acces
         await using var session = new Session(target);
         foreach (var id in Enumerable.Range(0, 10).Select(i => i * count / 10))
         {
-            trial.Expect("the nearest row", await session.NumberAsync("SELECT id FROM vector_top_k('near', @p0, 10)", VectorOf(id)), id);
+            Trial.Expect("the nearest row", await session.NumberAsync("SELECT id FROM vector_top_k('near', @p0, 10)", VectorOf(id)), id);
         }
     }
 
