@@ -20,7 +20,7 @@ const questions = [
   ['isolation level', 'docs/transactions.html'],
   ['run EF Core migrations', 'docs/clients/ef-core.html'],
   ['use my SQLite app without code changes', 'docs/clients/existing-applications.html'],
-  ['split brain', 'docs/faq.html'],
+  ['split brain', 'docs/concepts.html'],
   ['backup to S3', 'docs/backup.html'],
 ];
 

@@ -47,16 +47,17 @@ function withLinks(path, text) {
   });
 }
 
-/** The table in docs/README.md is the navigation: a bold row begins a group. */
+/** The table of pages in README.md is the navigation: a bold row begins a group. */
 function writeNavigation() {
   const groups = [];
-  for (const [, group, name, link] of read('docs/README.md').matchAll(/^\| \*\*(.*?)\*\*|\[([^\]]+)\]\(([^#:)]+)\)/gm)) {
+  const [rows] = /^## Documentation\n\n(.+\n)+/m.exec(read('README.md'));
+  for (const [, group, name, link] of rows.matchAll(/^\| \*\*(.*?)\*\*|\[([^\]]+)\]\(([^#:)]+)\)/gm)) {
     if (group) groups.push({ name: group, expanded: true, items: [] });
-    else groups.at(-1)?.items.push({ name: name[0].toUpperCase() + name.slice(1), href: relative('docs', include(join('docs', link))) });
+    else groups.at(-1)?.items.push({ name: name[0].toUpperCase() + name.slice(1), href: relative('docs', include(link)) });
   }
-  write('docs/toc.yml', JSON.stringify([{ name: 'Overview', href: 'index.md' }, ...groups]));
+  write('docs/toc.yml', JSON.stringify(groups));
   write('toc.yml', JSON.stringify([
-    { name: 'Documentation', href: 'docs/' },
+    { name: 'Documentation', href: 'docs/', homepage: 'docs/install.md' },
     { name: 'Commands', href: 'commands/' },
     { name: 'HTTP reference', href: 'http/index.html' },
     { name: '.NET reference', href: 'api/' },

@@ -35,11 +35,11 @@ mv "$work/MyProject" "$work/Moved"
 rm -r "$work/cache"
 dotnet run --project "$work/Moved"
 
-sed -n '/^## Kill a node/,/^## Tutorials/p' README.md >"$work/demonstration.md"
-for tutorial in "$work/demonstration.md" docs/tutorials/*.md; do
+for tutorial in docs/tutorials/*.md; do
   echo "Following $tutorial ..."
   export_todo_ports
-  script=$(commands_of "$tutorial")
+  # TodoSampleTests runs the part with the load balancer.
+  script=$(commands_of <(sed '/^## Add a load balancer/,$d' "$tutorial"))
   for i in 0 1 2; do
     script=$(sed -E "s/\b808$i\b/$((TODO_NODE_PORT + i))/g; s/\b500$i\b/$((TODO_PORT + i))/g" <<<"$script")
   done

@@ -35,9 +35,9 @@ export async function select(database, query) {
   return (await send(nodes[0], { command: 'query', database, query, consistency: 'strong' })).rows;
 }
 
-/** Runs the JavaScript example under a heading of docs/clients/orms.md, and returns the value of an expression after it. */
+/** Runs the JavaScript example under a heading of docs/clients/javascript.md, and returns the value of an expression after it. */
 export async function runExample(heading, expression, url, importModule) {
-  const page = readFileSync(new URL('../../../docs/clients/orms.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../../docs/clients/javascript.md', import.meta.url), 'utf8');
   const code = /```js\n(.*?)```/s
     .exec(page.slice(page.indexOf(`# ${heading}\n`)))[1]
     .replace(/^import (\{.*?\}) from ('.*?');/gm, 'const $1 = await importModule($2);')

@@ -18,8 +18,9 @@ public sealed class SqliteDifferencesTests
     {
         get
         {
-            var lines = File.ReadLines(Repository.PathOf("docs/sqlite.md"))
-                .TakeWhile(line => !line.StartsWith("## ", StringComparison.Ordinal));
+            var lines = File.ReadLines(Repository.PathOf("docs/sql.md"))
+                .SkipWhile(line => !line.StartsWith("| statement |", StringComparison.Ordinal))
+                .TakeWhile(line => line.StartsWith('|'));
             var table = lines.Where(line => line.StartsWith("| ", StringComparison.Ordinal)).Select(Cells).ToList();
             var data = new TheoryData<string, string, string>();
             foreach (var column in (int[])[1, 2])

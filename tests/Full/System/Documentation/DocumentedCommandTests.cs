@@ -19,7 +19,6 @@ public sealed class DocumentedCommandTests : IDisposable
         "docs/offline.md",
         "docs/sql.md",
         "docs/consistency.md",
-        "docs/clients/curl.md",
         "docs/tools.md",
         "docs/migrations.md",
         "docs/backup.md",
@@ -38,9 +37,6 @@ public sealed class DocumentedCommandTests : IDisposable
         "distdb cluster ",
         "distdb master ",
         "distdb node ",
-        "distdb run --file ./notes.db ",
-        "curl localhost:5001",
-        "curl -X POST localhost:5001",
         "distdb init ",
         "distdb recover ",
         "distdb changes ",
@@ -131,7 +127,7 @@ public sealed class DocumentedCommandTests : IDisposable
     [Fact]
     public async Task The_example_in_Python_works_and_skips_a_dead_node()
     {
-        var example = Markdown.CodeBlocks("python", Repository.Read("docs/clients/python.md")).Single();
+        var example = Markdown.CodeBlocks("python", Repository.Read("docs/clients/other.md")).Single();
         var command = $"no_proxy='*' '{Prerequisites.Program("python3")}' - <<'END'\n{example}END";
         await using var cluster = await ProcessCluster.StartAsync(2);
         (await RunAsync(cluster, command)).Should().Be((0, "[['hello']]\n"));
@@ -140,6 +136,23 @@ public sealed class DocumentedCommandTests : IDisposable
         var inserts = command.Replace("execute(\"CREATE TABLE", "# ", StringComparison.Ordinal);
 
         (await RunAsync(cluster, inserts)).Should().Be((0, "[['hello'], ['hello']]\n"));
+    }
+
+    [Fact]
+    public async Task The_job_for_cron_prints_only_if_there_is_a_problem()
+    {
+        var page = Repository.Read("docs/monitoring.md");
+        var job = Markdown.CodeBlocks("sh", page).Single(block => block.Contains("distdb doctor", StringComparison.Ordinal));
+        Markdown.CodeBlocks("text", page).Single().Should().EndWith(job);
+        await using var cluster = await ProcessCluster.StartAsync(2);
+        await Wait.ForAsync(async () => (await RunAsync(cluster, job)).Should().Be((0, "")));
+
+        cluster[2].Kill();
+        await Wait.ForAsync(async () => (await RunAsync(cluster, job)).Output.Should().Contain("Node 2 is DOWN"));
+
+        cluster[1].Kill();
+        cluster.Master.Kill();
+        (await RunAsync(cluster, job)).Output.Should().NotBeEmpty("a cluster that cannot be reached needs an alert too");
     }
 
     /// <summary>The lines of code that run a tool or send a request. Other tests use TLS and object storage.</summary>

@@ -18,15 +18,10 @@ public sealed partial class TutorialTests : IDisposable
     [InlineData("first-cluster")]
     [InlineData("existing-application", Traits = ["Suite", "large"])]
     [InlineData("new-application", Traits = ["Suite", "large"])]
-    public Task Tutorial_works_as_written(string name) => FollowAsync(Repository.Read($"docs/tutorials/{name}.md"));
-
-    [Fact]
-    [Trait("Suite", "large")]
-    public Task The_application_in_the_README_survives_a_killed_node() =>
-        FollowAsync(Repository.Read("README.md").Split("\n## ").Single(part => part.StartsWith("Kill a node", StringComparison.Ordinal)));
-
-    private async Task FollowAsync(string document)
+    public async Task Tutorial_works_as_written(string name)
     {
+        // TodoSampleTests runs the part with the load balancer.
+        var document = Repository.Read($"docs/tutorials/{name}.md").Split("\n## Add a load balancer")[0];
         Prerequisites.Program("curl");
         var nodePort = FreePorts.Find(3);
         var webPort = FreePorts.Find(3);

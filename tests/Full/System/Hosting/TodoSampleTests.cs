@@ -4,7 +4,7 @@ using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Hosting;
 
-/// <summary>Runs the commands of <c>docs/three-instances.md</c> with <c>samples/todo</c>, while a user adds and reads items.</summary>
+/// <summary>Runs the second part of docs/tutorials/new-application.md, while a user adds and reads items.</summary>
 [Trait("Suite", "large")]
 public sealed class TodoSampleTests : IDisposable
 {
@@ -19,7 +19,8 @@ public sealed class TodoSampleTests : IDisposable
     public async Task A_user_stays_signed_in_and_sees_each_own_item_during_a_rolling_deployment()
     {
         await File.WriteAllTextAsync(Path.Combine(_folder.FullName, "haproxy.cfg"), Adapt(Repository.Read("samples/todo/haproxy.cfg")));
-        var blocks = Markdown.CodeBlocks("sh", Repository.Read("docs/three-instances.md")).Select(Adapt).ToList();
+        var part = Repository.Read("docs/tutorials/new-application.md").Split("\n## Add a load balancer")[1];
+        var blocks = Markdown.CodeBlocks("sh", part).Select(Adapt).ToList();
         var script = string.Join('\n', [KillAtExit, .. blocks[..3], Step("started"), .. blocks[3..^1], Step("deployed"), blocks[^1]]);
         var environment = new Dictionary<string, string>
         {

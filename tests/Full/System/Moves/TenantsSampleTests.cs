@@ -18,7 +18,7 @@ public sealed class TenantsSampleTests
             ["DISTDB_URL"] = $"http://localhost:{first.BasePort}",
         };
         var blocks = Markdown
-            .CodeBlocks("sh", Repository.Read("docs/tenants.md"))
+            .CodeBlocks("sh", Repository.Read("docs/tenants.md").Split("\n## Move a database")[0])
             .Select(block =>
                 block
                     .Replace(":8080", $":{first.BasePort}", StringComparison.Ordinal)
