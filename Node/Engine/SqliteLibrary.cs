@@ -114,7 +114,7 @@ internal sealed unsafe class SqliteLibrary
 
     /// <summary>
     /// Identifies the library by what can change the result of a write: its source, its compile options, and how it rounds. It is the same
-    /// on most systems (docs/platforms.md).
+    /// on most systems (docs/install.md#platforms).
     /// </summary>
     public string Fingerprint { get; }
 

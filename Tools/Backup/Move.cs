@@ -62,7 +62,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
             : !here.Exists
                 ? $"The move of \"{Name}\" is complete, and this cluster no longer has its file; use --forget, and restore a backup"
             : await IsAtTargetAsync(here, cancellation)
-                ? $"The target still has \"{Name}\", or has moved it to another cluster; finish the move as docs/tools.md describes"
+                ? $"The target still has \"{Name}\", or has moved it to another cluster; finish the move as docs/tenants.md describes"
             : !isConfirmed
                 ? $"If the cluster at {here.Address} ever serves \"{Name}\" again, both clusters will accept writes. Writes that it has "
                     + "already accepted are missing here. If its copy is permanently lost, add --force"
@@ -209,7 +209,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
                 + (here.Exists, there.Exists) switch
                 {
                     (true, false) => " If the target was lost or started empty, no cluster serves the database; use --take-back.",
-                    (true, true) => " That cluster has a database of this name; if it is the recovered target, see docs/tools.md.",
+                    (true, true) => " That cluster has a database of this name; if it is the recovered target, see docs/tenants.md.",
                     _ => "",
                 },
             ExitCode.Failure

@@ -7,8 +7,8 @@ using Microsoft.Win32.SafeHandles;
 namespace DistDb.Node.Machine.Platform;
 
 /// <summary>
-/// The operations that differ between operating systems (docs/platforms.md). The virtual members use only portable .NET APIs. The subclass
-/// for a system overrides those that do not work there, or for which the system offers something better. Thread safe.
+/// The operations that differ between operating systems (docs/install.md#platforms). The virtual members use only portable .NET APIs. The
+/// subclass for a system overrides those that do not work there, or for which the system offers something better. Thread safe.
 /// </summary>
 internal abstract class HostSystem
 {

@@ -127,7 +127,7 @@ internal sealed partial class SqliteUpgrade(
         EventId = 463,
         Level = LogLevel.Error,
         Message = "Rows that were written just before the change to SQLite {Version} violate a constraint. {Violation} "
-            + "Statements that use them can fail; see \"Upgrades and imports\" in docs/sqlite.md."
+            + "Statements that use them can fail; see \"Upgrades and imports\" in docs/sql.md."
     )]
     private partial void LogViolation(string version, string violation);
 

@@ -1,4 +1,4 @@
-// Tests Prisma, MikroORM and Drizzle 1.0 as docs/clients/orms.md describes them.
+// Tests Prisma, MikroORM and Drizzle 1.0 as docs/clients/javascript.md describes them.
 import assert from 'node:assert/strict';
 import { execFile, fork } from 'node:child_process';
 import { once } from 'node:events';

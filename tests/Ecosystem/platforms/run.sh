@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs DistDb for Windows under Wine, and for Linux on Arm64 under qemu (docs/platforms.md).
+# Runs DistDb for Windows under Wine, and for Linux on Arm64 under qemu (docs/install.md#platforms).
 # Usage: tests/run.sh platforms [--quick | --filter TEXT]
 #   --quick        only Windows, and fewer tests
 #   --filter TEXT  these system tests, with Windows for all nodes and tools

@@ -8,7 +8,7 @@ using DistDb.Tests.Support.Sql;
 
 namespace DistDb.Tests.Integration.Database;
 
-/// <summary>The statements in docs/sqlite.md return what the table there says for the library in use.</summary>
+/// <summary>The statements in docs/sql.md return what the table there says for the library in use.</summary>
 public sealed class SqliteDifferencesTests
 {
     /// <summary>

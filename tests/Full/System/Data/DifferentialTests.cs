@@ -7,7 +7,7 @@ namespace DistDb.Tests.System.Data;
 
 /// <summary>
 /// Random sequences of ADO.NET calls have the same results and exceptions as with Microsoft.Data.Sqlite. They avoid the differences that
-/// docs/clients/libraries.md lists.
+/// docs/clients/dotnet.md lists.
 /// </summary>
 public sealed class DifferentialTests(SharedCluster shared) : IClassFixture<SharedCluster>
 {

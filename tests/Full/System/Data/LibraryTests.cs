@@ -27,7 +27,7 @@ namespace DistDb.Tests.System.Data;
 
 /// <summary>
 /// Runs each library with Microsoft.Data.Sqlite and with DistDb, and expects the same results. The lines for DistDb are those of
-/// docs/clients/libraries.md. The only server in the connection string is not the master.
+/// docs/clients/dotnet.md. The only server in the connection string is not the master.
 /// </summary>
 public sealed class LibraryTests(SharedCluster shared) : IClassFixture<SharedCluster>
 {

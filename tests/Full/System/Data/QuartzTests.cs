@@ -8,7 +8,7 @@ using Quartz.Impl.AdoJobStore;
 
 namespace DistDb.Tests.System.Data;
 
-/// <summary>Quartz.NET with the settings in docs/clients/libraries.md.</summary>
+/// <summary>Quartz.NET with the settings in docs/clients/dotnet.md.</summary>
 public sealed class QuartzTests
 {
     private const int JobCount = 20;
