@@ -95,7 +95,7 @@ function writeCommand(words) {
   }
 
   const mention = new RegExp(`${name}(?![\\w-])`);
-  const guides = words.length === 0 ? ['docs/tools.md'] : documents.filter(path => !path.includes('/adr/') && mention.test(read(path)));
+  const guides = words.length === 0 ? ['docs/tools.md'] : documents.filter(path => !path.includes('/design/') && mention.test(read(path)));
   if (guides.length > 0) tables.push(`## See also\n\n${guides.map(path => `- [${titleOf(path)}](../${include(path)})\n`).join('')}`);
   const href = `${words.join('-') || 'index'}.md`;
   write(`commands/${href}`, [`# ${name}\n`, ...introduction, ...tables].join('\n'));

@@ -7,7 +7,7 @@ const entities = { '&lt;': '<', '&gt;': '>', '&quot;': '"', '&amp;': '&' };
 const textOf = html => html.replace(/<[^>]*>/g, '').replace(/&\w+;/g, name => entities[name] ?? ' ').replace(/\s+/g, ' ').trim();
 
 const index = JSON.parse(readFileSync(`${site}/index.json`, 'utf8'));
-for (const page of Object.keys(index).filter(page => !/^(api|commands|docs\/adr)\//.test(page))) {
+for (const page of Object.keys(index).filter(page => !/^(api|commands|docs\/design)\//.test(page))) {
   delete index[page];
   const article = /<article.*?<\/article>/s.exec(readFileSync(`${site}/${page}`, 'utf8'))?.[0] ?? '';
   const sections = [...article.matchAll(/<h[123] id="([^"]*)"[^>]*>(.*?)<\/h[123]>(.*?)(?=<h[123] |$)/gs)];
@@ -17,9 +17,9 @@ for (const page of Object.keys(index).filter(page => !/^(api|commands|docs\/adr)
   }
 }
 
-// A match in a title ranks high, and the record of an old decision must not come before the current documentation.
+// A match in a title ranks high, and a design note must not come before the manual.
 for (const entry of Object.values(index)) {
-  const number = /^docs\/adr\/0*(\d+)/.exec(entry.href)?.[1];
-  if (number) entry.title = `Decision ${number}`;
+  const name = /^docs\/design\/(.*)\.html/.exec(entry.href)?.[1];
+  if (name) entry.title = `Design: ${name}`;
 }
 writeFileSync(`${site}/index.json`, JSON.stringify(index));
