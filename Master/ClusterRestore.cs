@@ -10,8 +10,9 @@ using DistDb.Node.Requests.Readiness;
 namespace DistDb.Master;
 
 /// <summary>
-/// Restores a backup into a new cluster (docs/adr/0028). Runs on every node until the cluster has its data, but only the master acts. A
-/// failure is logged, and the restore starts again from the beginning. If it affects only some databases, the cluster starts without them.
+/// Restores a backup into a new cluster (docs/design/backups.md). Runs on every node until the cluster has its data, but only the master
+/// acts. A failure is logged, and the restore starts again from the beginning. If it affects only some databases, the cluster starts
+/// without them.
 /// </summary>
 /// <param name="options">The backup and the point in time.</param>
 /// <param name="archive">The node's log archive, which also contains the old cluster's log; null for none.</param>

@@ -13,7 +13,7 @@ using DistDb.Node.Requests.Writes;
 
 namespace DistDb.Master;
 
-/// <summary>Turns files into databases on all nodes, by way of staging databases (ADR 14). Thread safe.</summary>
+/// <summary>Turns files into databases on all nodes, by way of staging databases (docs/design/backups.md). Thread safe.</summary>
 /// <param name="mayBeAtPeer">Whether another node may have a good file of a database.</param>
 internal sealed class DatabaseLoader(
     TimeSpan resendInterval,

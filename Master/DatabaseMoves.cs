@@ -18,7 +18,7 @@ namespace DistDb.Master;
 
 /// <summary>
 /// This cluster's steps in the move of a database to or from another one. It never contacts the other cluster: <c>distdb move</c> calls
-/// both in turn (ADR 48). Thread safe.
+/// both in turn (docs/design/feed-outbox-moves.md). Thread safe.
 /// </summary>
 internal sealed class DatabaseMoves(
     TimeSpan requestTimeout,

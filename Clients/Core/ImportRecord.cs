@@ -1,6 +1,6 @@
 namespace DistDb.Data.Core;
 
-/// <summary>What DistDb.Sqlite adds to a file that it imports (ADR 51).</summary>
+/// <summary>What DistDb.Sqlite adds to a file that it imports (docs/design/dotnet.md).</summary>
 internal static class ImportRecord
 {
     /// <summary>

@@ -1,8 +1,8 @@
 namespace DistDb.Data.Core;
 
 /// <summary>
-/// SQLite's rules for what a connection keeps between statements: its transaction, savepoints and settings (ADR 45). The provider, the
-/// shell and Hrana's streams all use it, so a script means the same in each. It sends nothing: its owner performs the
+/// SQLite's rules for what a connection keeps between statements: its transaction, savepoints and settings (docs/design/dotnet.md). The
+/// provider, the shell and Hrana's streams all use it, so a script means the same in each. It sends nothing: its owner performs the
 /// <see cref="SessionStep"/> of each statement, and reports what has happened. Outside of transactions, several threads may ask for the
 /// steps of statements that are not <see cref="StatementShape.IsOfSession"/>.
 /// </summary>

@@ -5,7 +5,7 @@ namespace DistDb.Data;
 
 /// <summary>
 /// Performs the steps of a connection's <see cref="SqlSession"/> with requests to the cluster. Nodes keep only the transaction, so the
-/// counters and settings are sent with each request (ADR 20).
+/// counters and settings are sent with each request (docs/design/dotnet.md).
 /// </summary>
 /// <param name="connection">Has the cluster and the database.</param>
 /// <param name="options">The connection string.</param>
@@ -73,7 +73,8 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
 
     /// <summary>
     /// Waits for the write lock if an immediate transaction is still unsent. This must happen before the application continues, as in
-    /// SQLite. Otherwise it could read on another connection, while other writers may still change what it reads (ADR 58).
+    /// SQLite. Otherwise it could read on another connection, while other writers may still change what it reads
+    /// (docs/design/transactions.md).
     /// </summary>
     /// <exception cref="DistDbException">The transaction has not begun, so the session has none.</exception>
     public async Task TakeWriteLockAsync(TimeSpan timeout, CancellationToken cancellation)

@@ -5,8 +5,8 @@ namespace DistDb.Hosting;
 
 /// <summary>
 /// Runs an embedded node on the <see cref="OwnThreads"/>, because the application's blocking calls to the node may occupy the whole thread
-/// pool (ADR 59). It overrides the same members as the simulator, which would not be deterministic if a replica used the pool in any other
-/// way.
+/// pool (docs/design/dotnet.md). It overrides the same members as the simulator, which would not be deterministic if a replica used the
+/// pool in any other way.
 /// </summary>
 internal sealed class EmbeddedRuntime() : NodeRuntime(OwnTimers.Instance)
 {

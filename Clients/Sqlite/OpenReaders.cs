@@ -6,9 +6,9 @@ using DistDb.Data.Threading;
 namespace DistDb.Sqlite;
 
 /// <summary>
-/// The open readers of a connection, and the state of the database that they see (ADR 46). With a file, all statements of the connection
-/// share that state: queries see it, and a write fails if another connection has committed since. Most queries have no other statement
-/// next to them, so a node holds a snapshot only once one is needed. The caller holds the connection's lock.
+/// The open readers of a connection, and the state of the database that they see (docs/design/dotnet.md). With a file, all statements of
+/// the connection share that state: queries see it, and a write fails if another connection has committed since. Most queries have no other
+/// statement next to them, so a node holds a snapshot only once one is needed. The caller holds the connection's lock.
 /// </summary>
 /// <param name="connection">The connection.</param>
 /// <param name="answers">Remembers for all connections of the file which queries need their snapshot from the start.</param>
@@ -240,7 +240,9 @@ internal sealed class OpenReaders(DistDbConnection connection, AnswerCache answe
         }
     }
 
-    /// <summary>Reads the version outside of any transaction. For a lock holder, that is the version that it sees (ADR 58).</summary>
+    /// <summary>
+    /// Reads the version outside of any transaction. For a lock holder, that is the version that it sees (docs/design/transactions.md).
+    /// </summary>
     private (Cluster?, long) ReadCurrentVersion()
     {
         var route = NewRoute();

@@ -13,7 +13,7 @@ using static SQLitePCL.raw;
 namespace DistDb.Sqlite;
 
 /// <summary>
-/// SQLite's C interface as SQLitePCLRaw calls it (ADR 46). Each function passes the handle of a replicated file to its
+/// SQLite's C interface as SQLitePCLRaw calls it (docs/design/dotnet.md). Each function passes the handle of a replicated file to its
 /// <see cref="ReplicatedConnection"/>, <see cref="ReplicatedStatement"/> or <see cref="ReplicatedBlob"/>, and any other to the local
 /// library. What only a file can do throws <see cref="NotSupportedException"/>. Thread safe.
 /// </summary>

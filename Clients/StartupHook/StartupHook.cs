@@ -2,7 +2,7 @@ using System.Reflection;
 using System.Runtime.Loader;
 
 /// <summary>
-/// Loads DistDb.Sqlite into a compiled application, before its <c>Main</c> (ADR 51). The runtime finds this class through
+/// Loads DistDb.Sqlite into a compiled application, before its <c>Main</c> (docs/design/dotnet.md). The runtime finds this class through
 /// <c>DOTNET_STARTUP_HOOKS</c>, and demands this name without a namespace.
 /// </summary>
 internal static class StartupHook

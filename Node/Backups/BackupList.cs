@@ -57,7 +57,7 @@ internal sealed record BackupGap(long Index, long TimeMs, string Reason)
 }
 
 /// <summary>
-/// A scheduled backup: all databases and tokens as of one log entry, in objects that it shares with other backups (ADR 50).
+/// A scheduled backup: all databases and tokens as of one log entry, in objects that it shares with other backups (docs/design/backups.md).
 /// <code>
 /// line 1    "distdb backup list 1 ", and the SHA-256 of the rest in hexadecimal
 /// line 2    this record as JSON

@@ -2,7 +2,7 @@ using DistDb.Node.Commands;
 
 namespace DistDb.Node.Backups;
 
-/// <summary>Decides which backups in a target belong to whom, and which of them a cluster may delete (ADR 57).</summary>
+/// <summary>Decides which backups in a target belong to whom, and which of them a cluster may delete (docs/design/backups.md).</summary>
 internal static class BackupRetention
 {
     /// <summary>

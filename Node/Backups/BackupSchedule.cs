@@ -27,8 +27,8 @@ internal sealed partial class BackupSchedule(
     private static readonly TimeSpan _lookInterval = TimeSpan.FromMinutes(1);
 
     /// <summary>
-    /// The pauses before a backup starts again because a copy had no room. A running write may take that room (ADR 40), so without these
-    /// attempts, one large statement could leave any database without a backup for a whole interval.
+    /// The pauses before a backup starts again because a copy had no room. A running write may take that room (docs/design/resources.md),
+    /// so without these attempts, one large statement could leave any database without a backup for a whole interval.
     /// </summary>
     private static readonly TimeSpan[] _postponements = [TimeSpan.FromSeconds(2), TimeSpan.FromSeconds(10), TimeSpan.FromSeconds(30)];
 

@@ -13,8 +13,9 @@ using DistDb.Node.Machine.Disk;
 namespace DistDb.Node.Backups;
 
 /// <summary>
-/// Writes backups to a target, and deletes their objects (ADR 50). A list is written after its objects, and deleted before them, so each
-/// list is complete whenever a node is killed. The caller has locked the target for all changes. Methods throw the target's exceptions.
+/// Writes backups to a target, and deletes their objects (docs/design/backups.md). A list is written after its objects, and deleted before
+/// them, so each list is complete whenever a node is killed. The caller has locked the target for all changes. Methods throw the target's
+/// exceptions.
 /// </summary>
 /// <param name="keys">The keys of the target, or null.</param>
 /// <param name="node">The id of this node.</param>

@@ -7,9 +7,9 @@ using DistDb.Node.Machine.Settings;
 namespace DistDb.Node.Backups;
 
 /// <summary>
-/// Decides which timeline a restore follows (ADR 57): the one that the operator has named, or else the history of the cluster that is
-/// restored. If the files contain neither, it takes the only history that they have. It never chooses between two branches, because the
-/// newer one may be a staging cluster's. One object serves one restore.
+/// Decides which timeline a restore follows (docs/design/backups.md): the one that the operator has named, or else the history of the
+/// cluster that is restored. If the files contain neither, it takes the only history that they have. It never chooses between two branches,
+/// because the newer one may be a staging cluster's. One object serves one restore.
 /// </summary>
 /// <param name="named">The value of <c>--timeline</c>, or null.</param>
 /// <param name="own">The timeline of the cluster that is restored; null for a new cluster.</param>

@@ -5,9 +5,9 @@ using DistDb.Node.Database;
 namespace DistDb.Node.Cluster;
 
 /// <summary>
-/// Decides whether a caller that was admitted earlier is still authorized, based on the identity of its token and its database (ADR 42).
-/// Every statement and operation is checked here: writes on the leader, and reads on the node that runs them. The checks take into account
-/// all committed entries that this node has received, so they never wait for a lane. Thread safe.
+/// Decides whether a caller that was admitted earlier is still authorized, based on the identity of its token and its database
+/// (docs/design/security.md). Every statement and operation is checked here: writes on the leader, and reads on the node that runs them.
+/// The checks take into account all committed entries that this node has received, so they never wait for a lane. Thread safe.
 /// </summary>
 internal sealed class Authority(AppliedState applied, DatabaseSet databases, TimeProvider time)
 {
@@ -60,7 +60,7 @@ internal sealed class Authority(AppliedState applied, DatabaseSet databases, Tim
     public bool MaySee(Caller caller, long index) =>
         caller.TokenId is not { } id || applied.Rules.Tokens?.FindById(id)?.MaySee(index, timeMs: long.MaxValue) == true;
 
-    /// <summary>Why a database refuses writes and strong reads (ADR 9), or null.</summary>
+    /// <summary>Why a database refuses writes and strong reads (docs/design/integrity.md), or null.</summary>
     public Failure? CheckAlarm(string database) => applied.Rules.Alarms.ContainsKey(database) ? Alarm.RefusalOf(database) : null;
 
     /// <summary>Why the move of a database forbids its use in this cluster, or null.</summary>

@@ -1,6 +1,6 @@
 namespace DistDb.Node.Cluster;
 
-/// <summary>How far the start of a cluster has progressed, according to a node's databases (docs/adr/0028).</summary>
+/// <summary>How far the start of a cluster has progressed, according to a node's databases (docs/design/backups.md).</summary>
 internal enum ClusterPhase
 {
     /// <summary>The databases do not belong to a cluster yet.</summary>

@@ -11,8 +11,8 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Cluster;
 
 /// <summary>
-/// Monitors the free space on this node's disk and on the disks of the other voters (ADR 40). It tells the leader how much a majority can
-/// still apply, and tells the operator when this disk is full. Thread safe, except for <see cref="Sweep"/>.
+/// Monitors the free space on this node's disk and on the disks of the other voters (docs/design/resources.md). It tells the leader how
+/// much a majority can still apply, and tells the operator when this disk is full. Thread safe, except for <see cref="Sweep"/>.
 /// </summary>
 internal sealed partial class DiskMonitor(
     NodeId self,

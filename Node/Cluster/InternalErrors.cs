@@ -8,8 +8,8 @@ using DistDb.Node.Storage;
 namespace DistDb.Node.Cluster;
 
 /// <summary>
-/// Limits the damage from a bug in DistDb, so that only one statement fails or one database stops instead of the whole node (ADR 44).
-/// Thread safe.
+/// Limits the damage from a bug in DistDb, so that only one statement fails or one database stops instead of the whole node
+/// (docs/design/integrity.md). Thread safe.
 /// </summary>
 internal sealed partial class InternalErrors(DatabaseSet databases, ILogger logger)
 {

@@ -57,7 +57,7 @@ internal sealed class NodeAvailability(
     /// <inheritdoc cref="FileHealth.HasDamagedPage"/>
     public bool HasDamagedPage(string database) => health.Of(database).HasDamagedPage;
 
-    /// <summary>Whether a peer may copy a file. A marked file may be copied only during an alarm (ADR 9).</summary>
+    /// <summary>Whether a peer may copy a file. A marked file may be copied only during an alarm (docs/design/integrity.md).</summary>
     public bool MayBeCopied(string name) =>
         health.CanRead(name) && health.Of(name) is { HasDamagedPage: false } file && (file.Mark is null || HasAlarm(name));
 

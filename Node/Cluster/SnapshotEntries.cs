@@ -7,7 +7,7 @@ namespace DistDb.Node.Cluster;
 /// <summary>
 /// The log entries that come with a snapshot of the cluster's file, up to the snapshot's own. The receiver never applies them. It keeps
 /// them for the voters that have older files: if it became the leader with a log that began after the snapshot, it would make those voters
-/// give up what may be the last files of a database (ADR 44). Numbers are little endian; the sizes are in bytes.
+/// give up what may be the last files of a database (docs/design/integrity.md). Numbers are little endian; the sizes are in bytes.
 /// <code>
 /// file:  index (8) and term (8) of the entry before the first one, entries up to the end
 /// entry: term (8), kind (1), length (4), data

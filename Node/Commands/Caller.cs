@@ -1,6 +1,6 @@
 namespace DistDb.Node.Commands;
 
-/// <summary>Who has sent a statement or an operation. The default is the node itself (ADR 42).</summary>
+/// <summary>Who has sent a statement or an operation. The default is the node itself (docs/design/security.md).</summary>
 /// <param name="Client">The client's address, or <see cref="ClientAddress.Application"/>; null for the node itself.</param>
 /// <param name="Token">The name of its token, or null. Only for people: a later token can have the same name.</param>
 internal readonly record struct Caller(string? Client, string? Token)

@@ -3,8 +3,8 @@ using System.Globalization;
 namespace DistDb.Node.Commands;
 
 /// <summary>
-/// The write that deletes old changes from a database's change feed (docs/adr/0019), and its expired idempotency keys. It is a write in the
-/// database's lane, not an
+/// The write that deletes old changes from a database's change feed (docs/design/feed-outbox-moves.md), and its expired idempotency keys.
+/// It is a write in the database's lane, not an
 /// <see cref="Operation"/>, because it changes only that file. Only nodes can send it: from a client, its text is an unknown PRAGMA.
 /// </summary>
 internal static class ChangePurge

@@ -1,6 +1,6 @@
 namespace DistDb.Node.Commands;
 
-/// <summary>The journal of an interactive transaction, as its commit carries it to the leader (docs/adr/0061).</summary>
+/// <summary>The journal of an interactive transaction, as its commit carries it to the leader (docs/design/transactions.md).</summary>
 /// <param name="Context">The time and seed with which its statements ran.</param>
 /// <param name="Rules">The rules with which they ran.</param>
 /// <param name="Steps">The statements.</param>

@@ -13,7 +13,10 @@ internal enum MoveState : byte
     Arriving = 3,
 }
 
-/// <summary>What a cluster knows about the move of a database to or from another cluster (ADR 48). Most databases have none.</summary>
+/// <summary>
+/// What a cluster knows about the move of a database to or from another cluster (docs/design/feed-outbox-moves.md). Most databases have
+/// none.
+/// </summary>
 /// <param name="Id">Identifies one attempt. Each write freeze has a new one, so a copy with this id has all writes while it lasts.</param>
 /// <param name="State">This cluster's part.</param>
 /// <param name="OtherCluster">The id of the target; while <see cref="MoveState.Arriving"/>, that of the source.</param>

@@ -33,7 +33,7 @@ internal sealed record DatabaseName
     /// <summary>The built-in database with the query history. Only the cluster writes to it.</summary>
     public static DatabaseName HistoryQuery { get; } = new("history_query");
 
-    /// <summary>An empty staging database that exists until a new cluster has restored its backup (docs/adr/0028).</summary>
+    /// <summary>An empty staging database that exists until a new cluster has restored its backup (docs/design/backups.md).</summary>
     public static string RestoreMarker { get; } = StagingOf(Guid.Empty);
 
     /// <summary>The name in lower case; safe as a file name.</summary>

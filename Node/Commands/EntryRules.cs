@@ -2,7 +2,7 @@ namespace DistDb.Node.Commands;
 
 /// <summary>
 /// The gates that decide the effect of a log entry. They depend on the entry's own <see cref="ProtocolVersion"/>, never on the cluster's
-/// state, because an archived entry must have the effect that it had when it was written (ADR 31).
+/// state, because an archived entry must have the effect that it had when it was written (docs/design/upgrades.md).
 /// </summary>
 internal readonly record struct EntryRules(int Protocol)
 {

@@ -16,9 +16,9 @@ internal enum ImportStep : byte
 }
 
 /// <summary>
-/// Marks the last statement of a write as a step of an import (ADR 64). The rows of an import may not fit into one log entry, but must
-/// appear at once, so they are replicated in pieces first. The statement's only parameter is a blob with the values of whole rows, as
-/// <see cref="WireWriter.WriteValue"/> writes them. Clients cannot send such a statement.
+/// Marks the last statement of a write as a step of an import (docs/design/backups.md). The rows of an import may not fit into one log
+/// entry, but must appear at once, so they are replicated in pieces first. The statement's only parameter is a blob with the values of
+/// whole rows, as <see cref="WireWriter.WriteValue"/> writes them. Clients cannot send such a statement.
 /// </summary>
 /// <param name="Attempt">Identifies the pieces that belong together.</param>
 /// <param name="Request">A hash of the request and its file. It is the same if a client repeats the import with its key.</param>

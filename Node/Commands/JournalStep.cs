@@ -3,7 +3,9 @@ using DistDb.Data.Core;
 
 namespace DistDb.Node.Commands;
 
-/// <summary>A statement of an interactive transaction, and a digest of what its client has learned from it (docs/adr/0061).</summary>
+/// <summary>
+/// A statement of an interactive transaction, and a digest of what its client has learned from it (docs/design/transactions.md).
+/// </summary>
 /// <param name="Statement">The statement as it was last executed.</param>
 /// <param name="Digest">See <see cref="DigestOf"/>; null for an error that does not depend on the data.</param>
 /// <param name="Logged">What the log gets: the statement, <see cref="TransactionContext.Failed"/>, or null for a read.</param>

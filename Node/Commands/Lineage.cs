@@ -3,7 +3,9 @@ using System.Globalization;
 
 namespace DistDb.Node.Commands;
 
-/// <summary>Where a cluster's data comes from (ADR 57). It is a part of the cluster's replicated state. Immutable.</summary>
+/// <summary>
+/// Where a cluster's data comes from (docs/design/backups.md). It is a part of the cluster's replicated state. Immutable.
+/// </summary>
 /// <param name="Timeline">The current timeline; null until the cluster has an id.</param>
 /// <param name="Origins">The origins of the databases that came here with their tokens, by name. The others were created here.</param>
 /// <param name="LacksMain">Whether the cluster has started from a backup in which <c>main</c> was damaged. That database always exists,

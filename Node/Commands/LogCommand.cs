@@ -51,7 +51,7 @@ internal sealed record WriteBatch(long TimeMs, ulong Seed, IReadOnlyList<LoggedW
     /// </summary>
     public long SteadySinceMs { get; init; }
 
-    /// <summary>Whether the leader has executed it so quickly that followers may defer it (ADR 62).</summary>
+    /// <summary>Whether the leader has executed it so quickly that followers may defer it (docs/design/lanes.md).</summary>
     public bool IsQuick { get; init; }
 
     /// <summary>The lanes that it needs. By default, only that of its writes.</summary>

@@ -1,8 +1,9 @@
 namespace DistDb.Node.Commands;
 
 /// <summary>
-/// Identifies a write with <c>"offline": true</c>, so that its node can find out at any later time whether it was executed (ADR 39). The
-/// database keeps a receipt of the write until its node has settled it, like a client session in Raft (thesis §6.3).
+/// Identifies a write with <c>"offline": true</c>, so that its node can find out at any later time whether it was executed
+/// (docs/design/feed-outbox-moves.md). The database keeps a receipt of the write until its node has settled it, like a client session in
+/// Raft (thesis §6.3).
 /// <para>A write without a <paramref name="Number"/> is an <i>epoch start</i>. It has no statements, makes the leader reject all writes of
 /// earlier epochs, and returns the <see cref="OutboxReceipts"/>.</para>
 /// </summary>

@@ -79,7 +79,7 @@ internal sealed record DropDatabaseOperation(string Name, bool IfExists) : Opera
 
 /// <summary>
 /// Replaces a database's content by a SQLite file, or creates a database from it. The file was replicated through the log in parts, into a
-/// staging database, which this operation deletes (docs/adr/0014).
+/// staging database, which this operation deletes (docs/design/backups.md).
 /// </summary>
 /// <param name="Name">The database, as a <see cref="DatabaseName.Value"/>.</param>
 /// <param name="Staging">The staging database with the file; see <see cref="DatabaseName.IsStaging"/>.</param>
@@ -112,7 +112,9 @@ internal sealed record LoadDatabaseOperation(string Name, string Staging, long B
 /// <param name="Version">Its version, for messages.</param>
 internal sealed record UseSqliteOperation(string Fingerprint, string Version) : Operation;
 
-/// <summary>Raises the cluster's <see cref="ProtocolVersion"/>, which ends downgrades (docs/adr/0031). It never lowers it.</summary>
+/// <summary>
+/// Raises the cluster's <see cref="ProtocolVersion"/>, which ends downgrades (docs/design/upgrades.md). It never lowers it.
+/// </summary>
 internal sealed record UseProtocolOperation(int Version) : Operation
 {
     public override int Protocol => Version;
@@ -124,7 +126,7 @@ internal sealed record UseProtocolOperation(int Version) : Operation
 /// </summary>
 internal sealed record ResetTimeOperation : Operation;
 
-/// <summary>Begins a new timeline, or records the ancestors of a cluster that starts from a backup (docs/adr/0057).</summary>
+/// <summary>Begins a new timeline, or records the ancestors of a cluster that starts from a backup (docs/design/backups.md).</summary>
 /// <param name="Timeline">The cluster's timeline from this entry on.</param>
 /// <param name="Replaces">The id of the present timeline. The leader rejects the operation if the cluster has another one by now, because
 /// several nodes may notice at once that a new timeline is needed.</param>

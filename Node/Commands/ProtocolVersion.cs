@@ -2,7 +2,7 @@ namespace DistDb.Node.Commands;
 
 /// <summary>
 /// Versions of what nodes exchange: messages, log entries, and the effects of entries. A release supports its own version and that of the
-/// previous release, so nodes can be upgraded one at a time (ADR 31). The gates that decide the effect of an entry are in
+/// previous release, so nodes can be upgraded one at a time (docs/design/upgrades.md). The gates that decide the effect of an entry are in
 /// <see cref="EntryRules"/>.
 /// </summary>
 internal static class ProtocolVersion
@@ -37,10 +37,14 @@ internal static class ProtocolVersion
     /// <summary>The version of this node.</summary>
     public const int Current = Release08;
 
-    /// <summary>Gate: every leader announces a change of two voters, so each of the two may serve reads alone (ADR 52).</summary>
+    /// <summary>
+    /// Gate: every leader announces a change of two voters, so each of the two may serve reads alone (docs/design/transactions.md).
+    /// </summary>
     public const int AnnouncedChanges = Release08;
 
-    /// <summary>Gate: an entry says whether the leader has executed it quickly, so that followers may defer it (ADR 62).</summary>
+    /// <summary>
+    /// Gate: an entry says whether the leader has executed it quickly, so that followers may defer it (docs/design/lanes.md).
+    /// </summary>
     public const int QuickEntries = Release08;
 
     /// <summary>Gate: a staged backup contains its idempotency keys. An older node would stop if its own file had one of them.</summary>

@@ -3,9 +3,9 @@ using DistDb.Data.Core;
 namespace DistDb.Node.Commands;
 
 /// <summary>
-/// The write that does for a database what <c>PRAGMA optimize</c> does for a file (ADR 63). Only nodes can send it: from a client, its
-/// texts are unknown PRAGMAs. The request does not enter the log. The leader replaces it with the tables that need an analysis, because
-/// SQLite decides that from the layout of the pages, which differs between replicas.
+/// The write that does for a database what <c>PRAGMA optimize</c> does for a file (docs/design/determinism.md). Only nodes can send it:
+/// from a client, its texts are unknown PRAGMAs. The request does not enter the log. The leader replaces it with the tables that need an
+/// analysis, because SQLite decides that from the layout of the pages, which differs between replicas.
 /// </summary>
 internal static class StatisticsUpdate
 {

@@ -3,10 +3,10 @@ using System.Globalization;
 namespace DistDb.Node.Commands;
 
 /// <summary>
-/// One history of a cluster's data, like a timeline in PostgreSQL (ADR 57). Within a timeline, the number of a log entry always means the
-/// same write. A new timeline begins whenever that would no longer hold: when a cluster starts from a backup, when it is recovered, and
-/// when it runs on old copies of its data directories. Backups and archived log segments name their timeline, so that a restore never
-/// takes another cluster's data for its own.
+/// One history of a cluster's data, like a timeline in PostgreSQL (docs/design/backups.md). Within a timeline, the number of a log entry
+/// always means the same write. A new timeline begins whenever that would no longer hold: when a cluster starts from a backup, when it is
+/// recovered, and when it runs on old copies of its data directories. Backups and archived log segments name their timeline, so that a
+/// restore never takes another cluster's data for its own.
 /// </summary>
 /// <param name="Id">Random. Unless the cluster has continued from an old copy of its directories, it equals the cluster's id.</param>
 /// <param name="Branch">Where it has left its parent; null if it began without data, or if that was not recorded.</param>

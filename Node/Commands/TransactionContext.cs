@@ -1,10 +1,10 @@
 namespace DistDb.Node.Commands;
 
 /// <summary>
-/// The context of a write that is an interactive transaction (docs/adr/0061). Its statements ran one by one, and the client received their
-/// results, before the log entry was created. So replicas must use the time and the seed of that execution. Each statement has its own
-/// savepoint, and the client's own savepoints are included as statements. An empty text represents a failed statement, which only changes
-/// the result of <c>changes()</c>. Statements that only read are omitted.
+/// The context of a write that is an interactive transaction (docs/design/transactions.md). Its statements ran one by one, and the client
+/// received their results, before the log entry was created. So replicas must use the time and the seed of that execution. Each statement
+/// has its own savepoint, and the client's own savepoints are included as statements. An empty text represents a failed statement, which
+/// only changes the result of <c>changes()</c>. Statements that only read are omitted.
 /// </summary>
 /// <param name="Transaction">The transaction's id. A commit on its way to the leader has the rest in its
 /// <see cref="CommitRequest"/>.</param>

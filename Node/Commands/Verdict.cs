@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace DistDb.Node.Commands;
 
-/// <summary>Decides what happens to a database whose replicas differ (ADR 9).</summary>
+/// <summary>Decides what happens to a database whose replicas differ (docs/design/integrity.md).</summary>
 /// <param name="Name">The database, or <see cref="DatabaseName.Cluster"/>.</param>
 /// <param name="ComparedAt">The entry at which the replicas were examined. The leader refuses the verdict if the database was created,
 /// restored or repaired after that.</param>

@@ -661,7 +661,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     }
 
     /// <summary>
-    /// Closes a detached database without a sync. The Raft log keeps its entries until a checkpoint has synced it (ADR 62).
+    /// Closes a detached database without a sync. The Raft log keeps its entries until a checkpoint has synced it (docs/design/lanes.md).
     /// </summary>
     private void Close(ReplicaDatabase database)
     {

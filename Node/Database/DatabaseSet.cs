@@ -14,9 +14,9 @@ namespace DistDb.Node.Database;
 /// All databases of a node, together with the file that stores the cluster's own state (<see cref="ClusterState"/>). Each log entry belongs
 /// to one of these files, and each file records the last entry that was applied to it. After a crash, the node replays the log from its
 /// last checkpoint, and each file skips the entries that it already contains.
-/// <para>Different files may be written at the same time, so callers must hold the right lane (ADR 10). A member that takes a database's
-/// name requires that database's lane, a member for the cluster's state requires the cluster's lane, and a member that closes the files
-/// requires all lanes. All other members are thread safe.</para>
+/// <para>Different files may be written at the same time, so callers must hold the right lane (docs/design/lanes.md). A member that takes a
+/// database's name requires that database's lane, a member for the cluster's state requires the cluster's lane, and a member that closes
+/// the files requires all lanes. All other members are thread safe.</para>
 /// </summary>
 internal sealed class DatabaseSet : IDisposable
 {

@@ -3,8 +3,8 @@ using DistDb.Data.Core;
 namespace DistDb.Node.Database;
 
 /// <summary>
-/// Records in a database's file that an entry produced a different result there than on its leader (ADR 9). It is committed with that
-/// entry, and copies of the file keep it. It is removed by a repair, or by a restore that discards the internal tables.
+/// Records in a database's file that an entry produced a different result there than on its leader (docs/design/integrity.md). It is
+/// committed with that entry, and copies of the file keep it. It is removed by a repair, or by a restore that discards the internal tables.
 /// </summary>
 /// <param name="Id">Changes with each further difference, so that a repair does not clear a mark that it has not seen.</param>
 /// <param name="Index">The entry of the first difference.</param>

@@ -9,9 +9,9 @@ using DistDb.Node.Machine.Platform;
 namespace DistDb.Node.Database;
 
 /// <summary>
-/// Tracks the databases that exist in the cluster, but for which this node has no file (ADR 44). Their entries are skipped until a copy is
-/// installed. On disk, only the absence of the file marks them. While the subdirectory <c>outdated</c> exists, an absent file is not a sign
-/// of damage. A member that takes a database's name requires that database's lane, unless it only reads state.
+/// Tracks the databases that exist in the cluster, but for which this node has no file (docs/design/integrity.md). Their entries are
+/// skipped until a copy is installed. On disk, only the absence of the file marks them. While the subdirectory <c>outdated</c> exists, an
+/// absent file is not a sign of damage. A member that takes a database's name requires that database's lane, unless it only reads state.
 /// </summary>
 /// <param name="time">Receives the time of an installed copy's last entry.</param>
 internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList list, OpenPins snapshots, StagedDrafts drafts, LogTime time)

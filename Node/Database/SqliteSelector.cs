@@ -9,7 +9,8 @@ namespace DistDb.Node.Database;
 
 /// <summary>
 /// Selects the SQLite that executes log entries. All replicas use the library that the log specifies, so that they stay identical while
-/// nodes are upgraded one by one. A log entry changes it (docs/adr/0024). It needs all lanes, except for <see cref="FingerprintAt"/>.
+/// nodes are upgraded one by one. A log entry changes it (docs/design/upgrades.md). It needs all lanes, except for
+/// <see cref="FingerprintAt"/>.
 /// </summary>
 internal sealed class SqliteSelector(DatabaseCache databases, DatabaseList list)
 {

@@ -7,8 +7,8 @@ using DistDb.Node.Machine.Platform;
 namespace DistDb.Node.Database;
 
 /// <summary>
-/// A private copy of a database, on which the writes of this node's outbox are executed (ADR 39). It is never synced with the cluster, only
-/// deleted. One thread at a time may write; reads and leases are thread safe.
+/// A private copy of a database, on which the writes of this node's outbox are executed (docs/design/feed-outbox-moves.md). It is never
+/// synced with the cluster, only deleted. One thread at a time may write; reads and leases are thread safe.
 /// </summary>
 internal sealed class TentativeDatabase : IDisposable
 {

@@ -4,9 +4,9 @@ using DistDb.Node.Machine.Platform;
 namespace DistDb.Node.Engine;
 
 /// <summary>
-/// Limits the memory that a node buffers for its clients' requests and transactions, in every protocol (docs/adr/0041). Each has a
-/// <see cref="MemoryReservation"/> and is rejected if it would exceed the limit or its token's share, so that the others can finish. Thread
-/// safe.
+/// Limits the memory that a node buffers for its clients' requests and transactions, in every protocol (docs/design/resources.md). Each has
+/// a <see cref="MemoryReservation"/> and is rejected if it would exceed the limit or its token's share, so that the others can finish.
+/// Thread safe.
 /// </summary>
 /// <param name="bytesMax">The limit in bytes.</param>
 /// <param name="freeBytes">

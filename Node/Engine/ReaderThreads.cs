@@ -4,10 +4,10 @@ using DistDb.Node.Machine.Platform;
 namespace DistDb.Node.Engine;
 
 /// <summary>
-/// Limits the number of threads that execute reads for clients, across all databases (ADR 41). SQLite blocks the calling thread, so without
-/// a limit, slow reads could use up the threads that other requests need. The slots are divided by the rule of <see cref="SharedLimit"/>,
-/// with one share for each token, or for each database if the client is an admin or has no token. A read waits for a slot instead of
-/// failing, and the waiting shares take turns. Thread safe.
+/// Limits the number of threads that execute reads for clients, across all databases (docs/design/resources.md). SQLite blocks the calling
+/// thread, so without a limit, slow reads could use up the threads that other requests need. The slots are divided by the rule of
+/// <see cref="SharedLimit"/>, with one share for each token, or for each database if the client is an admin or has no token. A read waits
+/// for a slot instead of failing, and the waiting shares take turns. Thread safe.
 /// </summary>
 /// <param name="countMax">The maximum number of threads, from 1.</param>
 /// <param name="ownMax">The maximum for one share, from 1.</param>

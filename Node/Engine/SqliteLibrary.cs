@@ -12,7 +12,8 @@ using SQLitePCL;
 namespace DistDb.Node.Engine;
 
 /// <summary>
-/// A SQLite library in this process. The result of a write can depend on its version, so all replicas use the same library (docs/adr/0024).
+/// A SQLite library in this process. The result of a write can depend on its version, so all replicas use the same library
+/// (docs/design/upgrades.md).
 /// </summary>
 internal sealed unsafe class SqliteLibrary
 {

@@ -7,8 +7,8 @@ using DistDb.Node.Machine.Platform;
 namespace DistDb.Node.Engine;
 
 /// <summary>
-/// Bounds the time, memory and stack of a connection's current statement, while SQLite compiles and executes it (docs/adr/0036). SQLite
-/// checks the time between instructions, and each allocation checks all three. The limits apply only between <see cref="Arm"/> and
+/// Bounds the time, memory and stack of a connection's current statement, while SQLite compiles and executes it (docs/design/resources.md).
+/// SQLite checks the time between instructions, and each allocation checks all three. The limits apply only between <see cref="Arm"/> and
 /// <see cref="Disarm"/>, so that internal statements never fail. Statements from the log have no limits, because they must succeed on every
 /// replica.
 /// </summary>

@@ -145,7 +145,9 @@ internal sealed partial class ReplicaLoops(
         }
     }
 
-    /// <summary>Ends the deferral of entries (ADR 62), and waits until the files contain all entries known to be committed.</summary>
+    /// <summary>
+    /// Ends the deferral of entries (docs/design/lanes.md), and waits until the files contain all entries known to be committed.
+    /// </summary>
     private async Task ApplyCommittedAsync()
     {
         var committed = replica.Cluster.Raft.CommitIndex;

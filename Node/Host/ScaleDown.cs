@@ -5,8 +5,8 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Host;
 
 /// <summary>
-/// Removes a stopping node from its cluster if its StatefulSet no longer has its pod (ADR 38). Kubernetes sends the same signal for a
-/// restart, so only the desired number of pods shows the difference. If that is unknown, the node stays a member.
+/// Removes a stopping node from its cluster if its StatefulSet no longer has its pod (docs/design/membership.md). Kubernetes sends the same
+/// signal for a restart, so only the desired number of pods shows the difference. If that is unknown, the node stays a member.
 /// </summary>
 internal sealed partial class ScaleDown(NodeSettings settings, ClusterNode node, ILogger<ScaleDown> logger)
 {

@@ -54,7 +54,7 @@ internal static partial class StartupBanner
         }
     }
 
-    /// <summary>Logs if an application has used SQLite too early for the limits of statements (docs/adr/0036).</summary>
+    /// <summary>Logs if an application has used SQLite too early for the limits of statements (docs/design/resources.md).</summary>
     public static void WarnAboutLimits(ILogger logger)
     {
         if (!SqliteLibrary.Bundled.LimitsStatements)

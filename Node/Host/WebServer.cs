@@ -180,7 +180,9 @@ internal static class WebServer
         }
     }
 
-    /// <summary>Allows the web console of one node to access the other nodes, and rejects pages from any other origin (ADR 12).</summary>
+    /// <summary>
+    /// Allows the web console of one node to access the other nodes, and rejects pages from any other origin (docs/design/security.md).
+    /// </summary>
     private static void UseCors(IApplicationBuilder app)
     {
         // Evaluated at the first request, because it needs the node, whose files must not be opened earlier.

@@ -17,10 +17,10 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Lanes;
 
 /// <summary>
-/// Creates log entries on the leader (ADR 1). It takes the waiting writes of a database, executes them in one SQLite transaction, and
-/// proposes the successful ones as an entry. The SQLite transaction stays open until the log has committed that entry. An administrative
-/// operation is handled differently: it is only tried out, and is executed again once it is committed. All workers use this class
-/// concurrently.
+/// Creates log entries on the leader (docs/design/log.md). It takes the waiting writes of a database, executes them in one SQLite
+/// transaction, and proposes the successful ones as an entry. The SQLite transaction stays open until the log has committed that entry. An
+/// administrative operation is handled differently: it is only tried out, and is executed again once it is committed. All workers use this
+/// class concurrently.
 /// <para>It answers only those writes that do not become part of an entry, because they have failed or are duplicates of earlier writes.
 /// Every other write is answered by its client's node, when that node applies the entry.</para>
 /// </summary>

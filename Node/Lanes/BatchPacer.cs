@@ -2,9 +2,9 @@ namespace DistDb.Node.Lanes;
 
 /// <summary>
 /// Lets the leader wait a moment for the next writes of the clients that it has just answered, so that those writes share a batch.
-/// Otherwise the first of them would get a log entry of its own, and all others would have to wait for that entry (ADR 10). Waiting helps
-/// only if the clients write again immediately, so the pacer turns itself off for a while if they do not. It never waits after a batch from
-/// a single client. This class is part of the <see cref="WriteScheduler"/>, and is not thread safe.
+/// Otherwise the first of them would get a log entry of its own, and all others would have to wait for that entry (docs/design/lanes.md).
+/// Waiting helps only if the clients write again immediately, so the pacer turns itself off for a while if they do not. It never waits
+/// after a batch from a single client. This class is part of the <see cref="WriteScheduler"/>, and is not thread safe.
 /// </summary>
 internal sealed class BatchPacer(TimeProvider time)
 {

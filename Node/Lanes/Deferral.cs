@@ -4,9 +4,9 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Lanes;
 
 /// <summary>
-/// The entries that a follower leaves in the log for a while, so that they share one commit of their database (ADR 62). A deferred lane is
-/// simply not a candidate for a step, so any event that concerns it ends the wait. Part of the <see cref="WriteScheduler"/>; not thread
-/// safe.
+/// The entries that a follower leaves in the log for a while, so that they share one commit of their database (docs/design/lanes.md). A
+/// deferred lane is simply not a candidate for a step, so any event that concerns it ends the wait. Part of the
+/// <see cref="WriteScheduler"/>; not thread safe.
 /// </summary>
 internal sealed class Deferral(LogTraffic traffic, TimeProvider time)
 {

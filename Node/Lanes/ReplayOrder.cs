@@ -5,9 +5,9 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Lanes;
 
 /// <summary>
-/// Limits the disk space that entries use when they are applied ahead of an earlier entry of another lane (ADR 40). The leader has only
-/// checked that entries fit in log order. Without this limit, a later entry could take the space of an earlier entry, which would then wait
-/// forever, and so would a drop that follows it. Thread safe.
+/// Limits the disk space that entries use when they are applied ahead of an earlier entry of another lane (docs/design/resources.md). The
+/// leader has only checked that entries fit in log order. Without this limit, a later entry could take the space of an earlier entry, which
+/// would then wait forever, and so would a drop that follows it. Thread safe.
 /// </summary>
 internal sealed class ReplayOrder(DiskAccount disk, ReplicaPosition position)
 {

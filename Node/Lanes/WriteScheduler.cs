@@ -13,7 +13,8 @@ namespace DistDb.Node.Lanes;
 /// Decides when the entries of each <see cref="Lane"/> are executed, answered, committed or rolled back, and when the workers do other work
 /// or sleep. It only makes decisions, and has no thread, disk or network of its own. docs/architecture.md lists its priorities.
 /// <para>Any thread may report events to the scheduler, but only workers call <see cref="Next"/> and report the results of their steps. A
-/// lane has at most one worker and one open entry at a time, and the log alone decides whether that entry is applied (ADR 1).</para>
+/// lane has at most one worker and one open entry at a time, and the log alone decides whether that entry is applied
+/// (docs/design/log.md).</para>
 /// </summary>
 internal sealed class WriteScheduler
 {

@@ -1,9 +1,9 @@
 namespace DistDb.Node.Raft;
 
 /// <summary>
-/// The read leases that the leader of one term must respect (ADR 52). While a node holds a lease, the leader commits no entry that this
-/// node has not received. The node can therefore serve up-to-date reads without contacting the leader. All times are measured by
-/// <see cref="RaftNode.Now"/>.
+/// The read leases that the leader of one term must respect (docs/design/transactions.md). While a node holds a lease, the leader commits
+/// no entry that this node has not received. The node can therefore serve up-to-date reads without contacting the leader. All times are
+/// measured by <see cref="RaftNode.Now"/>.
 /// </summary>
 /// <param name="earlierEndAt">When all leases of earlier terms are certainly over.</param>
 internal sealed class LeaseHolders(TimeSpan earlierEndAt)

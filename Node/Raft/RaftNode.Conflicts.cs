@@ -4,7 +4,7 @@ namespace DistDb.Node.Raft;
 /// Detects logs whose committed entries differ. Raft rules this out as long as no disk loses confirmed data. A disk that returns to an
 /// earlier state (a directory restored from a copy, a virtual machine from a snapshot) may form a majority with nodes that were offline,
 /// and that majority may commit other entries than the remaining nodes have. No node discards a committed entry, so the two logs cannot be
-/// merged: the cluster continues with its majority, and a node that conflicts with it stops (ADR 8).
+/// merged: the cluster continues with its majority, and a node that conflicts with it stops (docs/design/membership.md).
 /// </summary>
 internal sealed partial class RaftNode
 {

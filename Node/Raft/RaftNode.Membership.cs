@@ -81,7 +81,8 @@ internal sealed partial class RaftNode
 
     /// <summary>
     /// Lets a node that <see cref="MayHaveForgotten"/> entries vote as if it had the newest log of all voters. Whatever it has acknowledged
-    /// came from another voter's log, so a candidate that passes this comparison has every committed entry that still exists (ADR 8).
+    /// came from another voter's log, so a candidate that passes this comparison has every committed entry that still exists
+    /// (docs/design/membership.md).
     /// </summary>
     /// <param name="newest">The end of the most up-to-date log that all other voters have reported since this node started.</param>
     public void VoteAsIf(LogPosition newest)
@@ -98,8 +99,8 @@ internal sealed partial class RaftNode
     /// <summary>
     /// Lets one of two voters continue without the other, which has lost its log for good. Each majority of two includes this node, so it
     /// has all committed entries, and no other node can be elected or commit without it. The owner must know that the other voter has not
-    /// changed the membership on its own, by promoting a learner or removing this node (ADR 8). Does nothing unless the membership is
-    /// committed and has exactly these two voters.
+    /// changed the membership on its own, by promoting a learner or removing this node (docs/design/membership.md). Does nothing unless the
+    /// membership is committed and has exactly these two voters.
     /// </summary>
     /// <param name="voter">The other voter.</param>
     /// <param name="logId">The log that it has lost.</param>
@@ -271,8 +272,8 @@ internal sealed partial class RaftNode
     /// The last entry that a follower may receive. Only voters receive entries before they are committed. According to its own log, a node
     /// that is not a voter cannot be elected; if that log ended with an uncommitted entry, the node could also refuse its vote to every
     /// node that can be elected. A configuration that depends on that vote may be in the log of one of them, and then no leader could be
-    /// elected (ADR 8). For the same reason, a node that is no longer a voter receives the entry that removes it from the voters only after
-    /// it is committed.
+    /// elected (docs/design/membership.md). For the same reason, a node that is no longer a voter receives the entry that removes it from
+    /// the voters only after it is committed.
     /// </summary>
     private LogIndex LastEntryFor(NodeId peer) => Membership.IsVoter(peer) ? _log.LastIndex : CommitIndex;
 

@@ -32,7 +32,7 @@ internal sealed partial class RaftNode
     /// <summary>
     /// Whether no node has committed anything after <see cref="CommitIndex"/>, so that this node can serve linearizable reads without a
     /// leader or a clock. That is so if it is one of two voters, and knows that all entries it has received are committed: every majority
-    /// includes this node, until it receives the announcement of a change (ADR 52).
+    /// includes this node, until it receives the announcement of a change (docs/design/transactions.md).
     /// </summary>
     public bool KnowsAllCommits =>
         _voters.Length == 2

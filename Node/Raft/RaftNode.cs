@@ -121,7 +121,7 @@ internal sealed partial class RaftNode
 
     /// <summary>
     /// Whether there is no connection to <see cref="Leader"/>. Its process has probably ended, so this node waits for it only a third of
-    /// the usual time. A mistake is harmless, because an election requires pre-votes from a majority (ADR 21).
+    /// the usual time. A mistake is harmless, because an election requires pre-votes from a majority (docs/design/log.md).
     /// </summary>
     public bool IsLeaderDisconnected { get; set; }
 
@@ -342,7 +342,7 @@ internal sealed partial class RaftNode
     /// <summary>
     /// Shortens the election timeout of a node without a known leader. Pre-votes depose no leader, so the node need not wait for a full
     /// election timeout. It has just started, or the other nodes could not be reached yet, or they still knew a leader that has disappeared
-    /// since (ADR 21).
+    /// since (docs/design/log.md).
     /// </summary>
     private void ShortenElectionTimer()
     {

@@ -14,8 +14,8 @@ using DistDb.Node.Storage;
 namespace DistDb.Node.Repair;
 
 /// <summary>
-/// Applies an entry whose result on this node may differ from the one that the leader recorded, and marks the file if it does (ADR 9). All
-/// workers use this class concurrently.
+/// Applies an entry whose result on this node may differ from the one that the leader recorded, and marks the file if it does
+/// (docs/design/integrity.md). All workers use this class concurrently.
 /// </summary>
 internal sealed partial class DifferingEntries(
     DatabaseSet databases,

@@ -9,7 +9,9 @@ using DistDb.Node.Storage;
 
 namespace DistDb.Node.Repair;
 
-/// <summary>Decides how much of the log is kept after the databases have stored its effects (ADR 44). Thread safe.</summary>
+/// <summary>
+/// Decides how much of the log is kept after the databases have stored its effects (docs/design/integrity.md). Thread safe.
+/// </summary>
 /// <param name="archivedIndex">Returns the last entry that the log archive has copied; null without an archive.</param>
 internal sealed partial class LogRetention(
     LogOptions options,

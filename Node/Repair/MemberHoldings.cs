@@ -8,7 +8,9 @@ using DistDb.Node.Transport;
 
 namespace DistDb.Node.Repair;
 
-/// <summary>Tracks which entries and databases the members have, and thus which entries may be deleted (ADR 44). Thread safe.</summary>
+/// <summary>
+/// Tracks which entries and databases the members have, and thus which entries may be deleted (docs/design/integrity.md). Thread safe.
+/// </summary>
 internal sealed class MemberHoldings(
     bool isReadReplica,
     IPeerTransport transport,

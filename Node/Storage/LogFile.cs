@@ -4,7 +4,7 @@ using static System.Buffers.Binary.BinaryPrimitives;
 namespace DistDb.Node.Storage;
 
 /// <summary>
-/// A file of records, each appended atomically with one sync (docs/adr/0033). Positions refer to the stream of
+/// A file of records, each appended atomically with one sync (docs/design/log.md). Positions refer to the stream of
 /// <see cref="LogSegments"/>, so they are never reused. One thread may write while others read.
 /// <code>
 /// frame: low 4 bytes of its position, length of the record (4), checksum of the record (8), checksum of these fields (8), record

@@ -6,8 +6,8 @@ namespace DistDb.Node.Storage;
 
 /// <summary>
 /// The Raft log, term and vote on disk (<c>raft.db</c>). Each change is one <see cref="LogRecord"/> in a <see cref="LogFile"/>, so it is
-/// atomic and needs one sync (docs/adr/0033). Caches the newest entries, which nearly every read needs. All checksums are verified when the
-/// file is opened, and an entry's again whenever it is read from disk.
+/// atomic and needs one sync (docs/design/log.md). Caches the newest entries, which nearly every read needs. All checksums are verified
+/// when the file is opened, and an entry's again whenever it is read from disk.
 /// <para>Only one thread at a time (the Raft loop) may write. Committed entries can be read on any thread.</para>
 /// </summary>
 internal sealed class RaftStorage : ILogStore, IDisposable

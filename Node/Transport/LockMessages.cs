@@ -22,7 +22,7 @@ internal enum LockAction : byte
     Announce = 5,
 }
 
-/// <summary>A message about a write lock, from the node of a transaction to the leader (docs/adr/0061).</summary>
+/// <summary>A message about a write lock, from the node of a transaction to the leader (docs/design/transactions.md).</summary>
 /// <param name="Term">The term of the intended leader; no other leader may accept it.</param>
 /// <param name="Lock">The lock's random id.</param>
 internal sealed record LockRequest(Term Term, Guid Lock, LockAction Action) : PeerMessage

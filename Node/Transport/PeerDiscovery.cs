@@ -3,8 +3,8 @@ using DistDb.Node.Machine.Telemetry;
 namespace DistDb.Node.Transport;
 
 /// <summary>
-/// Resolves the seeds again and again while this node is joining or cannot reach a peer (ADR 29). DNS only says where to look: the
-/// handshake proves which node runs there.
+/// Resolves the seeds again and again while this node is joining or cannot reach a peer (docs/design/membership.md). DNS only says where to
+/// look: the handshake proves which node runs there.
 /// </summary>
 internal sealed partial class PeerDiscovery(PeerTransportOptions options, PeerDirectory directory, ILogger logger)
 {

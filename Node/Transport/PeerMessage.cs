@@ -108,7 +108,7 @@ internal sealed record NodeReport(long ClockMs, int Trouble, ReadOnlyMemory<byte
     public bool IsBehind { get; init; }
 }
 
-/// <summary>The mark of a node's file (ADR 9).</summary>
+/// <summary>The mark of a node's file (docs/design/integrity.md).</summary>
 /// <param name="AsOf">An entry that the file had applied when its mark was read.</param>
 /// <param name="Since">The entry of the first difference.</param>
 /// <param name="IsOfRejection">Whether the only differences are entries whose commit SQLite has rejected.</param>

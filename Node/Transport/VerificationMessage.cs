@@ -2,7 +2,9 @@ using DistDb.Node.Raft;
 
 namespace DistDb.Node.Transport;
 
-/// <summary>A message about comparing replicas (ADR 9). Content in bytes has the encoding of the layer that sends it.</summary>
+/// <summary>
+/// A message about comparing replicas (docs/design/integrity.md). Content in bytes has the encoding of the layer that sends it.
+/// </summary>
 internal abstract record VerificationMessage : PeerMessage;
 
 /// <summary>Asks the leader for a verification of all databases. Repeated until its result arrives.</summary>

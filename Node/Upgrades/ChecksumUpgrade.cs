@@ -6,8 +6,8 @@ using DistDb.Node.Storage;
 namespace DistDb.Node.Upgrades;
 
 /// <summary>
-/// Adds the checksums to the databases of DistDb 0.6, when a node first starts on them (ADR 60). The next start continues after a crash or
-/// a full disk. Until then, a file without checksums works as it did before.
+/// Adds the checksums to the databases of DistDb 0.6, when a node first starts on them (docs/design/integrity.md). The next start continues
+/// after a crash or a full disk. Until then, a file without checksums works as it did before.
 /// </summary>
 internal sealed partial class ChecksumUpgrade(NodeFolder folder, SqliteExtensions extensions, TimeProvider time, ILogger logger)
 {

@@ -7,9 +7,9 @@ using DistDb.Tools.Client;
 namespace DistDb.Tools.Backup;
 
 /// <summary>
-/// Moves a database to another cluster: freeze its writes, copy and compare, commit, activate, delete (ADR 48). It keeps no state of its
-/// own. Whatever an earlier run has left is undone if the source has not committed it, and completed otherwise. The methods return the
-/// source's state, and throw a <see cref="NodeFailure"/> or <see cref="ToolException"/> if they fail.
+/// Moves a database to another cluster: freeze its writes, copy and compare, commit, activate, delete (docs/design/feed-outbox-moves.md).
+/// It keeps no state of its own. Whatever an earlier run has left is undone if the source has not committed it, and completed otherwise.
+/// The methods return the source's state, and throw a <see cref="NodeFailure"/> or <see cref="ToolException"/> if they fail.
 /// </summary>
 /// <param name="source">The cluster that has the database.</param>
 /// <param name="to">How to reach the target.</param>

@@ -129,7 +129,7 @@ internal sealed partial class ConnectionOptions
 
     /// <summary>
     /// Reads the token from a file or the environment. There is no option for the token itself, because every user of the machine can see
-    /// command lines (docs/adr/0011).
+    /// command lines (docs/design/security.md).
     /// </summary>
     internal static string? ReadToken(string? file, string variable = "DISTDB_TOKEN")
     {

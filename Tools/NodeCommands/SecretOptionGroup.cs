@@ -61,7 +61,7 @@ internal sealed class SecretOptionGroup
         };
     }
 
-    /// <summary>Requires a secret and a token, because all nodes need the same ones (docs/adr/0011).</summary>
+    /// <summary>Requires a secret and a token, because all nodes need the same ones (docs/design/security.md).</summary>
     private static void RequireSecrets(string host, bool hasSecret, bool mayHaveToken)
     {
         if (!hasSecret || !mayHaveToken)

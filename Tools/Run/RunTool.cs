@@ -11,7 +11,9 @@ using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Run;
 
-/// <summary><c>distdb run</c>: starts a compiled .NET application, whose SQLite files then mean databases of a cluster (ADR 51).</summary>
+/// <summary>
+/// <c>distdb run</c>: starts a compiled .NET application, whose SQLite files then mean databases of a cluster (docs/design/dotnet.md).
+/// </summary>
 internal sealed class RunTool
 {
     private static readonly TimeSpan _retryPause = TimeSpan.FromMilliseconds(500);

@@ -11,7 +11,7 @@ using static DistDb.Tests.Scenarios.TenantCluster;
 
 namespace DistDb.Tests.Scenarios;
 
-/// <summary>A node that has missed the log copies the databases that have changed, one by one (ADR 44).</summary>
+/// <summary>A node that has missed the log copies the databases that have changed, one by one (docs/design/integrity.md).</summary>
 public sealed class CatchUpTests
 {
     [Scenario]

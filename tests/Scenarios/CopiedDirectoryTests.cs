@@ -5,7 +5,9 @@ using static DistDb.Tests.Scenarios.ScenarioCluster;
 
 namespace DistDb.Tests.Scenarios;
 
-/// <summary>Nodes start on copies of their data directories, which may be older than what the nodes have acknowledged (ADR 8).</summary>
+/// <summary>
+/// Nodes start on copies of their data directories, which may be older than what the nodes have acknowledged (docs/design/membership.md).
+/// </summary>
 public sealed class CopiedDirectoryTests
 {
     private static ReplicationOptions Electing => Options with { Raft = new(), RequestTimeout = TimeSpan.FromSeconds(2) };

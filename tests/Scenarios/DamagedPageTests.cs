@@ -9,7 +9,7 @@ using static DistDb.Tests.Scenarios.TenantCluster;
 
 namespace DistDb.Tests.Scenarios;
 
-/// <summary>A disk changes a byte of the database <c>a</c>, so that a page has a wrong checksum (ADR 60).</summary>
+/// <summary>A disk changes a byte of the database <c>a</c>, so that a page has a wrong checksum (docs/design/integrity.md).</summary>
 public sealed class DamagedPageTests
 {
     /// <summary>Without comparisons, so that the damage is still unknown when a client meets it.</summary>

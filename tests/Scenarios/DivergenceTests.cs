@@ -8,7 +8,7 @@ using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Scenarios;
 
-/// <summary>One node's file has other rows although its checksums are valid, as after faulty memory (ADR 9).</summary>
+/// <summary>One node's file has other rows although its checksums are valid, as after faulty memory (docs/design/integrity.md).</summary>
 public sealed class DivergenceTests
 {
     private const string Bump = "UPDATE w SET k = k + 100 WHERE token = 'x1'";

@@ -5,7 +5,9 @@ using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Scenarios;
 
-/// <summary>Followers execute entries before they are committed, or long after (ADR 10). Clients must not notice either.</summary>
+/// <summary>
+/// Followers execute entries before they are committed, or long after (docs/design/lanes.md). Clients must not notice either.
+/// </summary>
 public sealed class FollowerApplyTests
 {
     /// <summary>The row is larger than SQLite's cache, so its execution writes to the file. Only one such row can exist.</summary>

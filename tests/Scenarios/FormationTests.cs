@@ -3,7 +3,9 @@ using static DistDb.Tests.Scenarios.ScenarioCluster;
 
 namespace DistDb.Tests.Scenarios;
 
-/// <summary>A new cluster needs all of its nodes, because a missing one may belong to a cluster that exists already (ADR 8).</summary>
+/// <summary>
+/// A new cluster needs all of its nodes, because a missing one may belong to a cluster that exists already (docs/design/membership.md).
+/// </summary>
 public sealed class FormationTests
 {
     private static readonly TimeSpan _long = TimeSpan.FromSeconds(10);

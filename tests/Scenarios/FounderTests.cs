@@ -6,7 +6,9 @@ using static DistDb.Tests.Scenarios.TenantCluster;
 
 namespace DistDb.Tests.Scenarios;
 
-/// <summary>A cluster that began as <c>master 0</c> has grown to three voters, and node 0 starts with an empty folder (ADR 8).</summary>
+/// <summary>
+/// A cluster that began as <c>master 0</c> has grown to three voters, and node 0 starts with an empty folder (docs/design/membership.md).
+/// </summary>
 public sealed class FounderTests
 {
     [Scenario]

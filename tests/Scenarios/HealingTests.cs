@@ -9,7 +9,7 @@ using static DistDb.Tests.Scenarios.TenantCluster;
 
 namespace DistDb.Tests.Scenarios;
 
-/// <summary>A database fails and heals alone, while the others go on (ADR 44).</summary>
+/// <summary>A database fails and heals alone, while the others go on (docs/design/integrity.md).</summary>
 public sealed class HealingTests
 {
     [ScenarioTheory]
@@ -35,7 +35,7 @@ public sealed class HealingTests
 
         await cluster.StartAsync(1);
 
-        // A copy counts as a replica (ADR 9), so the operator needs the file in quarantine.
+        // A copy counts as a replica (docs/design/integrity.md), so the operator needs the file in quarantine.
         await cluster.UntilAsync(
             () => cluster.QuarantineFiles(1).Length > 0 && cluster[1].Monitor.View.Repair is null,
             "node 1 has a copy"

@@ -5,7 +5,7 @@ using static DistDb.Tests.Scenarios.LeadershipWindowTests;
 
 namespace DistDb.Tests.Scenarios;
 
-/// <summary>Reads with the default consistency on a node that has no leader (ADR 52).</summary>
+/// <summary>Reads with the default consistency on a node that has no leader (docs/design/transactions.md).</summary>
 public sealed class LeaderlessReadTests
 {
     [Scenario]

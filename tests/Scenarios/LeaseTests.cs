@@ -4,7 +4,10 @@ using static DistDb.Tests.Scenarios.LeadershipWindowTests;
 
 namespace DistDb.Tests.Scenarios;
 
-/// <summary>What the level <c>leased</c> costs readers and writers (ADR 52). The simulator's checker watches the rules of leases.</summary>
+/// <summary>
+/// What the level <c>leased</c> costs readers and writers (docs/design/transactions.md). The simulator's checker watches the rules of
+/// leases.
+/// </summary>
 public sealed class LeaseTests
 {
     /// <summary>Longer than a hop and a sync, and shorter than a lease.</summary>

@@ -11,7 +11,9 @@ using static DistDb.Tests.Scenarios.LeadershipWindowTests;
 
 namespace DistDb.Tests.Scenarios;
 
-/// <summary>Transactions take turns with the write lock, and each one sees exactly the commits before it (ADR 61).</summary>
+/// <summary>
+/// Transactions take turns with the write lock, and each one sees exactly the commits before it (docs/design/transactions.md).
+/// </summary>
 public sealed class LockContentionTests
 {
     private const string Count = "SELECT count(*) FROM w";

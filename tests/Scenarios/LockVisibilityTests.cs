@@ -19,7 +19,7 @@ namespace DistDb.Tests.Scenarios;
 
 /// <summary>
 /// In SQLite, a program that holds the write lock sees all earlier commits, also on its other connections. So once a transaction has the
-/// lock, a leased or strong read must see every commit before that transaction (ADR 58).
+/// lock, a leased or strong read must see every commit before that transaction (docs/design/transactions.md).
 /// </summary>
 public sealed class LockVisibilityTests
 {

@@ -6,7 +6,9 @@ using static DistDb.Tests.Scenarios.TenantCluster;
 
 namespace DistDb.Tests.Scenarios;
 
-/// <summary>After an orderly stop, each database file contains all acknowledged writes, without its write-ahead log (ADR 62).</summary>
+/// <summary>
+/// After an orderly stop, each database file contains all acknowledged writes, without its write-ahead log (docs/design/lanes.md).
+/// </summary>
 public sealed class OrderlyStopTests
 {
     private const int DeferredCount = 2 * LogTraffic.BusyCountMin;

@@ -7,7 +7,9 @@ using static DistDb.Tests.Scenarios.ScenarioCluster;
 
 namespace DistDb.Tests.Scenarios;
 
-/// <summary>A cluster that was created with the SQLite of the previous release changes to the current one (ADR 24).</summary>
+/// <summary>
+/// A cluster that was created with the SQLite of the previous release changes to the current one (docs/design/upgrades.md).
+/// </summary>
 public sealed class PreviousSqliteTests
 {
     private ReplicationOptions _options = Options with { SqliteLibraries = [SqliteLibrary.Included[1]] };

@@ -9,7 +9,9 @@ using static DistDb.Tests.Scenarios.LockContentionTests;
 
 namespace DistDb.Tests.Scenarios;
 
-/// <summary>A client takes its transaction to another node with a ticket, because its own node has failed (ADR 61).</summary>
+/// <summary>
+/// A client takes its transaction to another node with a ticket, because its own node has failed (docs/design/transactions.md).
+/// </summary>
 public sealed class TakeOverTests
 {
     private const string Append = "INSERT INTO w(token) SELECT count(*) FROM w RETURNING rowid, token, random(), strftime('%f')";

@@ -6,7 +6,9 @@ using static DistDb.Tests.Scenarios.TenantCluster;
 
 namespace DistDb.Tests.Scenarios;
 
-/// <summary>Neither a dead peer nor a long read makes a database's write-ahead log grow beyond its limit (ADR 40).</summary>
+/// <summary>
+/// Neither a dead peer nor a long read makes a database's write-ahead log grow beyond its limit (docs/design/resources.md).
+/// </summary>
 public sealed class WriteAheadLogTests
 {
     // On a disk of this size, the limit is about 10 MiB instead of 80.

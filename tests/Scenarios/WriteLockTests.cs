@@ -13,7 +13,7 @@ using static DistDb.Tests.Scenarios.LeadershipWindowTests;
 
 namespace DistDb.Tests.Scenarios;
 
-/// <summary>A transaction gets the write lock from the leader, and runs on its client's node (ADR 61).</summary>
+/// <summary>A transaction gets the write lock from the leader, and runs on its client's node (docs/design/transactions.md).</summary>
 public sealed class WriteLockTests
 {
     private const string Insert = "INSERT INTO w(token) VALUES ('a')";

@@ -102,7 +102,7 @@ internal sealed class LogChecker(RandomCluster cluster)
         }
     }
 
-    /// <summary>The leader that commits a write does not refuse it, and no later leader gets it (ADR 3).</summary>
+    /// <summary>The leader that commits a write does not refuse it, and no later leader gets it (docs/design/log.md).</summary>
     private void Check(WriteId id)
     {
         if (_committed.TryGetValue(id, out var term) && (_refused.Contains((id, term)) || _forwarded.GetValueOrDefault(id) > term))

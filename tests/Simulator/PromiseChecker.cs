@@ -193,7 +193,9 @@ internal sealed class PromiseChecker
     private static Alarm? AlarmOf(ClusterNode node, string database) =>
         node.Replica.Cluster.Applied.Rules.Alarms.GetValueOrDefault(database);
 
-    /// <summary>A write that is sent during an alarm succeeds only if an earlier entry has ended that alarm (ADR 9).</summary>
+    /// <summary>
+    /// A write that is sent during an alarm succeeds only if an earlier entry has ended that alarm (docs/design/integrity.md).
+    /// </summary>
     private void CheckAlarm(Start start, LogIndex index)
     {
         if (start is { Alarm: { } alarm, Process: { IsRunning: true, Node: { } node } } && node.Position.Applied >= index)
@@ -370,7 +372,9 @@ internal sealed class PromiseChecker
         }
     }
 
-    /// <summary>A node gives up a file that nothing has damaged only because a verdict in the log says so (ADR 9).</summary>
+    /// <summary>
+    /// A node gives up a file that nothing has damaged only because a verdict in the log says so (docs/design/integrity.md).
+    /// </summary>
     private void CheckQuarantine(ClusterNode node)
     {
         foreach (
@@ -387,7 +391,7 @@ internal sealed class PromiseChecker
         }
     }
 
-    /// <summary>Marks do not make a node a worse leader, or a tenant could cause elections at will (ADR 9).</summary>
+    /// <summary>Marks do not make a node a worse leader, or a tenant could cause elections at will (docs/design/integrity.md).</summary>
     private void CheckMarks(ClusterNode node)
     {
         var health = node.Replica.Cluster.Health;

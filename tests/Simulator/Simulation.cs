@@ -578,7 +578,7 @@ internal sealed class Simulation
     {
         var sound = _cluster.Voters.Where(voter => _damage.IsSound(voter, database)).ToList();
 
-        // A copy counts as a replica, so a changed file that was copied can replace the good ones (ADR 9).
+        // A copy counts as a replica, so a changed file that was copied can replace the good ones (docs/design/integrity.md).
         var hasSpread = sound.Count == 0 && _damage.WasCopied(database);
         if (HasAlarm(database))
         {
@@ -979,7 +979,7 @@ internal sealed class Simulation
             _nemesis.Break(machine);
         }
 
-        // One of two voters is rebuilt only if the read replicas confirm that it has not promoted them (ADR 8).
+        // One of two voters is rebuilt only if the read replicas confirm that it has not promoted them (docs/design/membership.md).
         await _nemesis.HealAsync(majority.Contains(excluded) ? _cluster.Members : majority);
         await WithoutPauseAsync(WriteAllAsync(majority.Contains), "a bare majority has written each database");
         _cluster.Count(voters.Length > 2 ? "progress with a bare majority" : "progress with two voters");

@@ -2,7 +2,7 @@ using DistDb.Data.Core;
 
 namespace DistDb.Data.Calls;
 
-/// <summary>What a client needs to take its transaction to another node, apart from its calls (ADR 61).</summary>
+/// <summary>What a client needs to take its transaction to another node, apart from its calls (docs/design/transactions.md).</summary>
 /// <param name="Ticket">A signed text that only nodes understand.</param>
 /// <param name="Digest">A digest of all results of the transaction so far.</param>
 internal sealed record ResumePoint(string Ticket, ulong Digest);

@@ -62,7 +62,7 @@ internal enum CallOptions : byte
 }
 
 /// <summary>
-/// A request of the provider to a node, whether that is in this process or not (docs/clients/protocol.md). A node ignores the members that
+/// A request of the provider to a node, whether that is in this process or not (docs/design/protocol.md). A node ignores the members that
 /// its kind does not need.
 /// </summary>
 /// <param name="Kind">What it does.</param>

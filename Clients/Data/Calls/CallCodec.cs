@@ -3,7 +3,7 @@ using DistDb.Data.Core;
 namespace DistDb.Data.Calls;
 
 /// <summary>
-/// Encodes the messages between the provider and a node; docs/clients/protocol.md has the layouts. All methods that read throw an
+/// Encodes the messages between the provider and a node; docs/design/protocol.md has the layouts. All methods that read throw an
 /// <see cref="InvalidDataException"/> for a malformed message, and nothing else.
 /// </summary>
 internal static class CallCodec

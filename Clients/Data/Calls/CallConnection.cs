@@ -7,8 +7,8 @@ using DistDb.Data.Threading;
 namespace DistDb.Data.Calls;
 
 /// <summary>
-/// The client's end of a WebSocket connection to a node. All callers in the process share the connection (ADR 47), so if it breaks or the
-/// node stops responding, all of its calls fail. Thread safe.
+/// The client's end of a WebSocket connection to a node. All callers in the process share the connection (docs/design/dotnet.md), so if it
+/// breaks or the node stops responding, all of its calls fail. Thread safe.
 /// <para>One of the <see cref="OwnThreads"/> reads the socket, so that blocking callers get their answers without the thread pool. The
 /// stream of an application's own handler is read asynchronously.</para>
 /// </summary>

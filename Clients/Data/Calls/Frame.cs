@@ -43,7 +43,7 @@ internal enum FrameKind : byte
 }
 
 /// <summary>
-/// The unit in which calls share a connection (docs/clients/protocol.md). Numbers are little-endian.
+/// The unit in which calls share a connection (docs/design/protocol.md). Numbers are little-endian.
 /// <code>
 /// offset 0: length of the payload, 2 bytes
 /// offset 2: kind, 1 byte

@@ -6,7 +6,7 @@ namespace DistDb.Data.Calls;
 /// <summary>
 /// Answers the pings in the bytes that a WebSocket client receives, and hides them from .NET's WebSocket (RFC 6455, sections 5.2 and 5.5).
 /// That class would send the pong under its own lock. If a caller were sending at that moment, one of the two would continue in the thread
-/// pool, and a blocked pool would stall the whole connection (ADR 59). Only the reading thread uses this class.
+/// pool, and a blocked pool would stall the whole connection (docs/design/dotnet.md). Only the reading thread uses this class.
 /// </summary>
 /// <param name="send">Sends a complete frame, without blocking.</param>
 internal sealed class PingResponder(Action<byte[]> send)

@@ -2,7 +2,10 @@ using System.Collections.Concurrent;
 
 namespace DistDb.Data;
 
-/// <summary>The clusters that databases have moved to from a connection string's servers, as far as known (ADR 48). Thread safe.</summary>
+/// <summary>
+/// The clusters that databases have moved to from a connection string's servers, as far as known (docs/design/feed-outbox-moves.md). Thread
+/// safe.
+/// </summary>
 /// <param name="home">The cluster of the connection string.</param>
 /// <param name="servers">Its nodes.</param>
 /// <param name="trusted">The other nodes that may receive the token.</param>

@@ -5,7 +5,8 @@ namespace DistDb.Data;
 
 /// <summary>
 /// Tracks whether a cluster has been without a majority for so long that calls have timed out. One call then keeps trying, and the others
-/// fail at once. Otherwise each request of a web application would block a thread for its whole timeout (ADR 59). Thread safe.
+/// fail at once. Otherwise each request of a web application would block a thread for its whole timeout (docs/design/dotnet.md). Thread
+/// safe.
 /// </summary>
 /// <param name="time">The clock.</param>
 internal sealed class Outage(TimeProvider time)

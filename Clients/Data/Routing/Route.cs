@@ -6,7 +6,7 @@ namespace DistDb.Data;
 
 /// <summary>
 /// Sends the calls of one command or transaction to the cluster that stores its database. If the database has been moved to another
-/// cluster, the route follows it there (ADR 48).
+/// cluster, the route follows it there (docs/design/feed-outbox-moves.md).
 /// </summary>
 /// <param name="home">The cluster of the connection string.</param>
 /// <param name="database">The database.</param>

@@ -1,9 +1,9 @@
 namespace DistDb.Data.Threading;
 
 /// <summary>
-/// Runs the provider's asynchronous code synchronously, so that a blocking call never needs the thread pool (ADR 59). While a thread is in
-/// <see cref="Run(Func{Task})"/>, <see cref="Wait"/> blocks it and returns a completed task. No <c>await</c> is ever suspended then, so
-/// there is no continuation that would have to be scheduled.
+/// Runs the provider's asynchronous code synchronously, so that a blocking call never needs the thread pool (docs/design/dotnet.md). While
+/// a thread is in <see cref="Run(Func{Task})"/>, <see cref="Wait"/> blocks it and returns a completed task. No <c>await</c> is ever
+/// suspended then, so there is no continuation that would have to be scheduled.
 /// <para>Every wait for something that another thread completes must therefore go through this class, and every time limit must be a
 /// <see cref="TimeLimit"/>.</para>
 /// </summary>

@@ -1,8 +1,9 @@
 namespace DistDb.Data.Threading;
 
 /// <summary>
-/// Runs the work on which blocking calls depend, because the application may have blocked its whole thread pool with such calls (ADR 59).
-/// Work may block for any time: one thread is always in reserve, and it starts another before it takes any work. Thread safe.
+/// Runs the work on which blocking calls depend, because the application may have blocked its whole thread pool with such calls
+/// (docs/design/dotnet.md). Work may block for any time: one thread is always in reserve, and it starts another before it takes any work.
+/// Thread safe.
 /// <para>These threads have a <see cref="SynchronizationContext"/>. It brings a plain <c>await</c> back to them, and it keeps .NET from
 /// running an application's continuations on them.</para>
 /// </summary>

@@ -2,7 +2,8 @@ namespace DistDb.Data.Threading;
 
 /// <summary>
 /// The system's clock, with timers that fire on the <see cref="OwnThreads"/>. The timers of .NET fire in the thread pool, where they wait
-/// behind the blocked calls that they should end (ADR 59). Callbacks do not get their creator's execution context. Thread safe.
+/// behind the blocked calls that they should end (docs/design/dotnet.md). Callbacks do not get their creator's execution context. Thread
+/// safe.
 /// </summary>
 internal sealed class OwnTimers : TimeProvider
 {

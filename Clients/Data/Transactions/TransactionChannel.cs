@@ -12,7 +12,7 @@ internal sealed record TransactionPlace(Uri Server, string Id);
 
 /// <summary>
 /// Carries the calls of a transaction to its node. It keeps them, and if that node fails, it takes them to another one, which resumes the
-/// transaction if all results are equal (ADR 61). Thread safe, because other threads may notice the failure first.
+/// transaction if all results are equal (docs/design/transactions.md). Thread safe, because other threads may notice the failure first.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "End disposes the KeepAlive, and the semaphore has no wait handle.")]
 internal sealed class TransactionChannel

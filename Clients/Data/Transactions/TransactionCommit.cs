@@ -7,7 +7,8 @@ namespace DistDb.Data;
 /// <summary>
 /// Commits a transaction, and finds out the result if there is no response. The commit has an idempotency key, which the cluster accepts
 /// for only one write. So if another write with this key is rejected, the transaction was committed; if it succeeds, the transaction can
-/// never be committed (ADR 20). If its node has failed, the transaction is first resumed on another one, and committed with the same key.
+/// never be committed (docs/design/dotnet.md). If its node has failed, the transaction is first resumed on another one, and committed with
+/// the same key.
 /// </summary>
 /// <param name="route">The transaction's database and its nodes.</param>
 /// <param name="channel">The transaction. The caller is within its <see cref="TransactionChannel.RunAsync"/>.</param>

@@ -3,8 +3,9 @@ using DistDb.Data;
 namespace DistDb.Sqlite.Files;
 
 /// <summary>
-/// Ties a path to its database, so that the two never differ silently (ADR 51). The first connection leaves a <see cref="Marker"/> there,
-/// and statements require that it is still there. All connections of the process to that path share this. Thread safe.
+/// Ties a path to its database, so that the two never differ silently (docs/design/dotnet.md). The first connection leaves a
+/// <see cref="Marker"/> there, and statements require that it is still there. All connections of the process to that path share this.
+/// Thread safe.
 /// </summary>
 /// <param name="path">The file's full path, which may be a link.</param>
 /// <param name="acceptsMovedMarker">Whether a marker that was made for another path counts.</param>

@@ -5,9 +5,9 @@ using DistDb.Data.Core;
 namespace DistDb.Sqlite.Files;
 
 /// <summary>
-/// Moves an application's file into its empty database (ADR 51). The database gets the file's digest in the same log entry as its rows, and
-/// the file is replaced only afterwards. So after a kill at any step, the next start finds an empty database, or recognizes the file. So do
-/// another instance with the same file, and a container that brings it at each start.
+/// Moves an application's file into its empty database (docs/design/dotnet.md). The database gets the file's digest in the same log entry
+/// as its rows, and the file is replaced only afterwards. So after a kill at any step, the next start finds an empty database, or
+/// recognizes the file. So do another instance with the same file, and a container that brings it at each start.
 /// </summary>
 internal static class FileImport
 {

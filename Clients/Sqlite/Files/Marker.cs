@@ -6,7 +6,9 @@ using Microsoft.Win32.SafeHandles;
 
 namespace DistDb.Sqlite.Files;
 
-/// <summary>The text that stands in the place of a replicated file (ADR 51). SQLite rejects it with "file is not a database".</summary>
+/// <summary>
+/// The text that stands in the place of a replicated file (docs/design/dotnet.md). SQLite rejects it with "file is not a database".
+/// </summary>
 /// <param name="Database">The database's name.</param>
 /// <param name="Servers">Its nodes when the marker was made. Only people read this, because addresses change.</param>
 /// <param name="Path">Where the marker was made. A marker at another path is a copy.</param>

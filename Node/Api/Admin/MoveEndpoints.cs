@@ -9,8 +9,9 @@ using DistDb.Node.Requests.Writes;
 namespace DistDb.Node.Api.Admin;
 
 /// <summary>
-/// The steps of <c>distdb move</c> (ADR 48). <c>GET /moves/{database}</c> returns the state of a database's move, and <c>POST</c> changes
-/// it. <c>GET /moves/{database}/copy</c> returns the copy at the source, and <c>PUT</c> loads it at the target's master.
+/// The steps of <c>distdb move</c> (docs/design/feed-outbox-moves.md). <c>GET /moves/{database}</c> returns the state of a database's move,
+/// and <c>POST</c> changes it. <c>GET /moves/{database}/copy</c> returns the copy at the source, and <c>PUT</c> loads it at the target's
+/// master.
 /// </summary>
 internal static class MoveEndpoints
 {

@@ -10,7 +10,7 @@ using DistDb.Node.Requests.Readiness;
 namespace DistDb.Node.Api.Calls;
 
 /// <summary>
-/// <c>GET /calls</c> opens a WebSocket for the calls of the .NET provider (docs/clients/protocol.md). It is an ordinary request until then,
+/// <c>GET /calls</c> opens a WebSocket for the calls of the .NET provider (docs/design/protocol.md). It is an ordinary request until then,
 /// so TLS, tokens and the limits of connections apply.
 /// </summary>
 internal sealed class CallEndpoint(

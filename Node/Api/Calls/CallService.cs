@@ -16,7 +16,7 @@ namespace DistDb.Node.Api.Calls;
 
 /// <summary>
 /// Executes the calls of the .NET provider, whether they arrive over a WebSocket or come directly from an application that embeds this node
-/// (ADR 47). Thread safe.
+/// (docs/design/dotnet.md). Thread safe.
 /// </summary>
 internal sealed partial class CallService(
     ClusterTopology topology,

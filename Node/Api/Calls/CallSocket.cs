@@ -8,8 +8,8 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Api.Calls;
 
 /// <summary>
-/// The node's end of a WebSocket connection from the .NET provider (ADR 47). When the connection closes, its running calls are cancelled,
-/// but its transactions remain open.
+/// The node's end of a WebSocket connection from the .NET provider (docs/design/dotnet.md). When the connection closes, its running calls
+/// are cancelled, but its transactions remain open.
 /// </summary>
 internal sealed partial class CallSocket(WebSocket socket, CallEndpoint endpoint, ConnectedClient client) : IFrameReceiver
 {

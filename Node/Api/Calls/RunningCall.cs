@@ -10,8 +10,8 @@ namespace DistDb.Node.Api.Calls;
 
 /// <summary>
 /// A call of the .NET provider, from its arrival at the node until its last row has been sent. The same rules apply as to an HTTP request:
-/// the call counts towards the node's limit of requests, reserves memory, and is ended if its token is revoked (ADR 42). Only
-/// <see cref="Cancel"/>, <see cref="End"/> and <see cref="Grant"/> are thread safe.
+/// the call counts towards the node's limit of requests, reserves memory, and is ended if its token is revoked (docs/design/security.md).
+/// Only <see cref="Cancel"/>, <see cref="End"/> and <see cref="Grant"/> are thread safe.
 /// </summary>
 [System.Diagnostics.CodeAnalysis.SuppressMessage("Usage", "CA2213", Justification = "The source has no timer, and others may use it late.")]
 internal sealed class RunningCall : IRequestWatch, Authority.IWatched, IDisposable

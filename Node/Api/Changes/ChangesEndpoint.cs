@@ -16,8 +16,9 @@ using DistDb.Node.Requests.Writes;
 namespace DistDb.Node.Api.Changes;
 
 /// <summary>
-/// <c>GET /changes</c> streams the committed changes of a database as server-sent events, from this node's copy (docs/adr/0019). An idle
-/// stream costs only its connection; a slow client also some memory for changes. <c>DELETE /changes</c> deletes the stored changes.
+/// <c>GET /changes</c> streams the committed changes of a database as server-sent events, from this node's copy
+/// (docs/design/feed-outbox-moves.md). An idle stream costs only its connection; a slow client also some memory for changes. <c>DELETE
+/// /changes</c> deletes the stored changes.
 /// </summary>
 internal static partial class ChangesEndpoint
 {

@@ -14,7 +14,9 @@ namespace DistDb.Node.Api.Csv;
 /// <param name="RefersToItself">Whether a foreign key may refer to a later row of the file.</param>
 internal sealed record ImportTarget(string Name, IReadOnlyList<CsvTarget> Columns, bool HasConflictClause, bool RefersToItself);
 
-/// <summary>Replicates the rows of a file in pieces, and inserts them with one write (ADR 64). Each instance runs one import.</summary>
+/// <summary>
+/// Replicates the rows of a file in pieces, and inserts them with one write (docs/design/backups.md). Each instance runs one import.
+/// </summary>
 /// <param name="write">The database, the caller and the idempotency key.</param>
 /// <param name="request">See <see cref="ImportPart.Request"/>.</param>
 internal sealed class RowLoader(WriteService writes, RequestTimeouts timeouts, WriteCommand write, Guid request)

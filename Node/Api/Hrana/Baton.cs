@@ -7,8 +7,8 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Api.Hrana;
 
 /// <summary>
-/// The state of a stream between two requests, which its client keeps. Any node can continue the stream from it at any time (ADR 45). It is
-/// signed for one database and one token.
+/// The state of a stream between two requests, which its client keeps. Any node can continue the stream from it at any time
+/// (docs/design/dotnet.md). It is signed for one database and one token.
 /// <code>
 /// 0   transaction: 1 byte
 /// 1   settings: 1 byte

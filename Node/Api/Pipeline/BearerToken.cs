@@ -4,7 +4,7 @@ using System.Text;
 
 namespace DistDb.Node.Api.Pipeline;
 
-/// <summary>A client's secret token. The cluster stores only its SHA-256 (docs/adr/0011).</summary>
+/// <summary>A client's secret token. The cluster stores only its SHA-256 (docs/design/security.md).</summary>
 internal static class BearerToken
 {
     /// <summary>The prefix of generated tokens, so that people and secret scanners recognize them.</summary>

@@ -2,7 +2,7 @@ using DistDb.Node.Cluster;
 
 namespace DistDb.Node.Api.Pipeline;
 
-/// <summary>Ends an HTTP request or a call of the provider with its token (ADR 42).</summary>
+/// <summary>Ends an HTTP request or a call of the provider with its token (docs/design/security.md).</summary>
 internal interface IRequestWatch
 {
     /// <summary>Decides whether the token is still accepted.</summary>

@@ -6,9 +6,9 @@ using DistDb.Node.Cluster;
 namespace DistDb.Node.Api.Pipeline;
 
 /// <summary>
-/// Writes JSON at the speed at which the client receives it, in every protocol (docs/adr/0041). So a response needs little memory beyond
-/// that of its values, which are reserved. Their JSON can be much larger: escaped text is up to six times as long, and rows as objects
-/// repeat the names of their columns. Not thread safe.
+/// Writes JSON at the speed at which the client receives it, in every protocol (docs/design/resources.md). So a response needs little
+/// memory beyond that of its values, which are reserved. Their JSON can be much larger: escaped text is up to six times as long, and rows
+/// as objects repeat the names of their columns. Not thread safe.
 /// </summary>
 internal sealed class JsonOutput : IDisposable
 {

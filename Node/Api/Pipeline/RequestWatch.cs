@@ -6,9 +6,9 @@ using Microsoft.AspNetCore.Http.Features;
 namespace DistDb.Node.Api.Pipeline;
 
 /// <summary>
-/// Ends a request with its token, whatever its endpoint does (ADR 42). It cancels <see cref="HttpContext.RequestAborted"/>, so all waiting
-/// ends, and it stands between the endpoint and the response, so nothing is sent that was read after the token's end. The client gets 401,
-/// or a broken connection if the response has begun.
+/// Ends a request with its token, whatever its endpoint does (docs/design/security.md). It cancels
+/// <see cref="HttpContext.RequestAborted"/>, so all waiting ends, and it stands between the endpoint and the response, so nothing is sent
+/// that was read after the token's end. The client gets 401, or a broken connection if the response has begun.
 /// </summary>
 [System.Diagnostics.CodeAnalysis.SuppressMessage(
     "Design",

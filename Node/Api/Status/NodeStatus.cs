@@ -37,7 +37,7 @@ internal sealed record NodeStatus
     public required long AppliedIndex { get; init; }
 
     /// <summary>
-    /// The last entry that is applied, or deferred on purpose (ADR 62). Lag is measured from it. Null before version 0.7.
+    /// The last entry that is applied, or deferred on purpose (docs/design/lanes.md). Lag is measured from it. Null before version 0.7.
     /// </summary>
     public long? ReachedIndex { get; init; }
 

@@ -8,7 +8,8 @@ namespace DistDb.Node.Backups.Archive;
 /// <summary>
 /// Makes sure that the archive contains the same writes as the cluster's log, before a node adds to it. They differ if the nodes run
 /// on old copies of their directories, such as a restored disk snapshot or a clone of another cluster. The archive would then mix two
-/// histories, and a restore would get some rows of each. So the cluster begins a new timeline instead (ADR 57). Not thread safe.
+/// histories, and a restore would get some rows of each. So the cluster begins a new timeline instead (docs/design/backups.md). Not thread
+/// safe.
 /// </summary>
 internal sealed class ArchiveCheck(LogArchiveOptions options, NodeId node, ITimelineGuard guard)
 {

@@ -6,9 +6,9 @@ using DistDb.Node.Storage;
 namespace DistDb.Node.Backups.Archive;
 
 /// <summary>
-/// Keeps the archive from filling a disk (ADR 40). Only a backup lets the archive shrink, and no client can delete it. New data must
-/// therefore leave room for the next backup, and the databases that have written most to the archive must leave more than the others.
-/// Thread safe, except for <see cref="Measure"/>.
+/// Keeps the archive from filling a disk (docs/design/resources.md). Only a backup lets the archive shrink, and no client can delete it.
+/// New data must therefore leave room for the next backup, and the databases that have written most to the archive must leave more than the
+/// others. Thread safe, except for <see cref="Measure"/>.
 /// </summary>
 /// <param name="archiveDisk">The account of the archive's directory.</param>
 internal sealed class ArchiveRoom(LogArchiveOptions options, RaftStorage log, DatabaseSet databases, DiskAccount archiveDisk) : IArchiveRoom

@@ -10,8 +10,8 @@ using Microsoft.Data.Sqlite;
 namespace DistDb.Node.Backups.Archive;
 
 /// <summary>
-/// Writes a segment of the archived log: a SQLite file that gets its final name only when it is complete and on disk (docs/adr/0015). With
-/// keys, it is encrypted first. Not thread safe.
+/// Writes a segment of the archived log: a SQLite file that gets its final name only when it is complete and on disk
+/// (docs/design/backups.md). With keys, it is encrypted first. Not thread safe.
 /// <code>
 /// piece      format = 2, cluster_id TEXT (the id of the timeline), node, first_index, last_index,
 ///            first_time_ms, last_time_ms (NULL if no entry has a time), sqlite TEXT,

@@ -4,7 +4,7 @@ namespace DistDb.Node.Backups.Archive;
 
 /// <summary>
 /// Compares the running cluster with the backups and segments that are stored under its timeline. If they contain writes that the cluster
-/// does not have, its nodes run on old copies of their directories, and it must begin a new timeline (ADR 57). Thread safe.
+/// does not have, its nodes run on old copies of their directories, and it must begin a new timeline (docs/design/backups.md). Thread safe.
 /// </summary>
 internal interface ITimelineGuard
 {

@@ -6,7 +6,8 @@ namespace DistDb.Node.Backups.Archive;
 /// <summary>
 /// The checksum of the last write up to some entry identifies the whole log until there. Each write contains a random seed, so two logs
 /// have the same write at the same index only if they got it from the same leader, and then all earlier entries are equal too (Raft §5.3).
-/// Indexes and terms alone do not show this: a node that runs on an old copy of its directory uses both a second time (ADR 57).
+/// Indexes and terms alone do not show this: a node that runs on an old copy of its directory uses both a second time
+/// (docs/design/backups.md).
 /// </summary>
 internal static class LastWrite
 {

@@ -7,7 +7,7 @@ using DistDb.Node.Storage;
 
 namespace DistDb.Node.Backups.Archive;
 
-/// <summary>Archives the log while the node runs (docs/adr/0015).</summary>
+/// <summary>Archives the log while the node runs (docs/design/backups.md).</summary>
 internal sealed partial class LogArchiving : IDisposable
 {
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(1);

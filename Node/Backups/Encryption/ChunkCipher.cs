@@ -4,7 +4,7 @@ using System.Security.Cryptography;
 namespace DistDb.Node.Backups.Encryption;
 
 /// <summary>
-/// Encrypts or decrypts the chunks of one file, in their order (docs/adr/0037). Not thread safe.
+/// Encrypts or decrypts the chunks of one file, in their order (docs/design/backups.md). Not thread safe.
 /// <code>
 /// offset  bytes
 ///      0     16  "DistDb encrypted"

@@ -4,8 +4,8 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Cluster.Consensus;
 
 /// <summary>
-/// This node's read lease (ADR 52). While the lease is valid, the leader commits no entry that this node has not confirmed, so the node can
-/// serve up-to-date reads by itself. The Raft loop renews the lease, and reads may use it on any thread.
+/// This node's read lease (docs/design/transactions.md). While the lease is valid, the leader commits no entry that this node has not
+/// confirmed, so the node can serve up-to-date reads by itself. The Raft loop renews the lease, and reads may use it on any thread.
 /// </summary>
 internal sealed class ReadLease(NodeRuntime runtime)
 {

@@ -5,7 +5,8 @@ namespace DistDb.Node.Cluster.Consensus;
 
 /// <summary>
 /// Runs work on one thread at a time. If the executor is idle, the calling thread can run the work itself, which is cheaper than waking
-/// another thread. The executor's own thread runs all other work, including the work that becomes due as time passes (ADR 10). Thread safe.
+/// another thread. The executor's own thread runs all other work, including the work that becomes due as time passes
+/// (docs/design/lanes.md). Thread safe.
 /// </summary>
 /// <param name="work">Does all waiting work. Returns the timestamp at which it must be called again.</param>
 internal sealed class SerialExecutor(Func<long> work, NodeRuntime runtime)

@@ -7,7 +7,7 @@ namespace DistDb.Node.Cluster.Members;
 /// <summary>
 /// The state of a node that has started on a copy of its data directory. The copy may be old, so that the node has forgotten entries which
 /// it has acknowledged. It may also be current, because the node has moved to a new disk. Only the logs of the other voters can tell
-/// (ADR 8). <c>CopyWatch</c> changes the state; any thread may read it.
+/// (docs/design/membership.md). <c>CopyWatch</c> changes the state; any thread may read it.
 /// </summary>
 internal sealed partial class DirectoryCopy : IDisposable
 {

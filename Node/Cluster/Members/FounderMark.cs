@@ -5,7 +5,8 @@ namespace DistDb.Node.Cluster.Members;
 
 /// <summary>
 /// Remembers that a node has founded a cluster alone. Such a node cannot tell a new cluster from a new disk, because its command line lists
-/// no other node. Its cluster may therefore have existed already, with nodes that joined later and were not reachable (ADR 8).
+/// no other node. Its cluster may therefore have existed already, with nodes that joined later and were not reachable
+/// (docs/design/membership.md).
 /// <code>
 /// founded   empty; exists from the founding until the node finds an older cluster, or is recovered
 /// split     why the node has stopped; it does not start while this exists

@@ -7,8 +7,9 @@ using Microsoft.Data.Sqlite;
 namespace DistDb.Node.Database.Files;
 
 /// <summary>
-/// The copy of a database that moves to another cluster (ADR 48): a <see cref="BackupFile"/> whose idempotency keys have results, and a
-/// table with one blob. That is the version of its format, the <see cref="Arrival"/>, and the digests of the content at the source.
+/// The copy of a database that moves to another cluster (docs/design/feed-outbox-moves.md): a <see cref="BackupFile"/> whose idempotency
+/// keys have results, and a table with one blob. That is the version of its format, the <see cref="Arrival"/>, and the digests of the
+/// content at the source.
 /// </summary>
 /// <param name="Backup">Describes the backup.</param>
 /// <param name="Arrival">The move, with the database's tokens and saved queries.</param>

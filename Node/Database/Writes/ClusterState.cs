@@ -46,7 +46,7 @@ internal sealed class ClusterState(Connection connection)
         // See MoveTable.
         "CREATE TABLE IF NOT EXISTS _distdb_moves(name TEXT PRIMARY KEY, id BLOB NOT NULL, state INTEGER NOT NULL, "
             + "other_cluster BLOB NOT NULL, address TEXT) WITHOUT ROWID",
-        // Only the files of earlier releases have this table (ADR 31).
+        // Only the files of earlier releases have this table (docs/design/upgrades.md).
         "DROP TABLE IF EXISTS _distdb_overruled",
     ];
 

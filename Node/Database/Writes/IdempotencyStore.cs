@@ -10,8 +10,8 @@ namespace DistDb.Node.Database.Writes;
 
 /// <summary>
 /// Stores the results of writes with an idempotency key, so that a client can repeat a write without executing it twice. It is part of the
-/// database: a key and its effects are committed together, on every replica. A key is deleted only when it has expired (ADR 3). At the size
-/// limit, the oldest results are forgotten, and the leader refuses keys for which there is no room.
+/// database: a key and its effects are committed together, on every replica. A key is deleted only when it has expired
+/// (docs/design/log.md). At the size limit, the oldest results are forgotten, and the leader refuses keys for which there is no room.
 /// </summary>
 /// <remarks>
 /// All <see cref="NumberedId"/>s of a session share one row, which describes the last write. Its number follows the hash in the column

@@ -5,9 +5,9 @@ using DistDb.Node.Engine;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// Stores the cluster's <see cref="Lineage"/> in the cluster's file (ADR 57). It uses rows of <c>_distdb_settings</c>, because a table of
-/// its own would make the file differ from that of a node with an earlier release during an upgrade. Each method throws a
-/// <see cref="StorageFailedException"/> if the storage fails.
+/// Stores the cluster's <see cref="Lineage"/> in the cluster's file (docs/design/backups.md). It uses rows of <c>_distdb_settings</c>,
+/// because a table of its own would make the file differ from that of a node with an earlier release during an upgrade. Each method throws
+/// a <see cref="StorageFailedException"/> if the storage fails.
 /// </summary>
 internal sealed class LineageTable(Connection connection)
 {

@@ -5,8 +5,8 @@ using DistDb.Node.Engine;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// The moves of databases to and from other clusters, stored in the cluster's file (ADR 48). An entry changes at most one. Each method
-/// throws a <see cref="StorageFailedException"/> if the storage fails.
+/// The moves of databases to and from other clusters, stored in the cluster's file (docs/design/feed-outbox-moves.md). An entry changes at
+/// most one. Each method throws a <see cref="StorageFailedException"/> if the storage fails.
 /// </summary>
 internal sealed class MoveTable(Connection connection)
 {

@@ -5,9 +5,10 @@ using DistDb.Node.Engine.Statements;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// A client's open transaction: its statements, and digests of their results (docs/adr/0061). Their effects are present in the writer's
-/// SQLite transaction only until the writer is needed for something else. When the transaction continues, they are executed again, with the
-/// same random numbers. If others have written in the meantime, each result must be the one that the client saw. Not thread safe.
+/// A client's open transaction: its statements, and digests of their results (docs/design/transactions.md). Their effects are present in
+/// the writer's SQLite transaction only until the writer is needed for something else. When the transaction continues, they are executed
+/// again, with the same random numbers. If others have written in the meantime, each result must be the one that the client saw. Not thread
+/// safe.
 /// </summary>
 /// <param name="context">Its time and random seed.</param>
 /// <param name="rules">The rules that its client has chosen.</param>

@@ -7,7 +7,7 @@ namespace DistDb.Node.Database.Writes;
 
 /// <summary>
 /// Executes the statements of open interactive transactions on a <see cref="DatabaseWriter"/>, for the first time or as a repetition
-/// (docs/adr/0061). The effects of one transaction at a time are present, in a savepoint. Each method throws a
+/// (docs/design/transactions.md). The effects of one transaction at a time are present, in a savepoint. Each method throws a
 /// <see cref="StorageFailedException"/> if the storage fails.
 /// </summary>
 internal sealed class TransactionSteps(

@@ -6,8 +6,8 @@ using DistDb.Node.Machine.Disk;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// Runs work that may still be refused, within the free disk space of this node and of a majority (ADR 40). A commit cannot be refused,
-/// because its entry is already in the log, so all the space that the commit needs must be counted here.
+/// Runs work that may still be refused, within the free disk space of this node and of a majority (docs/design/resources.md). A commit
+/// cannot be refused, because its entry is already in the log, so all the space that the commit needs must be counted here.
 /// </summary>
 internal sealed class WriteRoom(Connection connection, WriterTransaction transaction, SizeLimit size)
 {

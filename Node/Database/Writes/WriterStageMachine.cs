@@ -62,8 +62,8 @@ internal sealed class WriterStageMachine(
         Require(Current == WriterStage.Entry && connection.InTransaction, call);
 
     /// <summary>
-    /// Throws if a call is not allowed in the current stage. Unlike a broken invariant, this bug stops only this database (ADR 44). Every
-    /// replica executes the same statements, so otherwise one tenant could stop all nodes.
+    /// Throws if a call is not allowed in the current stage. Unlike a broken invariant, this bug stops only this database
+    /// (docs/design/integrity.md). Every replica executes the same statements, so otherwise one tenant could stop all nodes.
     /// </summary>
     public void Require(bool isAllowed, [CallerMemberName] string what = "")
     {

@@ -6,8 +6,8 @@ using DistDb.Node.Engine.Native;
 namespace DistDb.Node.Engine.Changes;
 
 /// <summary>
-/// Captures the row changes of the open log entry, in order (docs/adr/0019). SQLite reports each row just before it changes. Code that
-/// rolls back a statement, savepoint or write must also remove its changes here.
+/// Captures the row changes of the open log entry, in order (docs/design/feed-outbox-moves.md). SQLite reports each row just before it
+/// changes. Code that rolls back a statement, savepoint or write must also remove its changes here.
 /// <para>
 /// The result must be the same on the leader, which also executes writes that fail, and on replicas, regardless of what they have cached.
 /// The list of tables and their numbers therefore depend only on the remaining changes.

@@ -4,7 +4,7 @@ namespace DistDb.Node.Engine.Changes;
 
 /// <summary>
 /// The changes of a database's latest entries. They are stored in a table of the same database, so that they are committed, rolled back,
-/// copied and lost together with its content (docs/adr/0019). Like the content, they are the same on all replicas.
+/// copied and lost together with its content (docs/design/feed-outbox-moves.md). Like the content, they are the same on all replicas.
 /// <code>
 /// _distdb_changes        id: the entry's index, shifted left by 20 bits, plus the number of the piece
 ///                        is_last: whether it is the entry's last piece

@@ -6,8 +6,8 @@ using DistDb.Node.Engine.Statements;
 namespace DistDb.Node.Engine.Changes;
 
 /// <summary>
-/// Computes the hash of what one write changes (docs/adr/0049), from the rows that <see cref="ChangeCapture"/> passes on. Logs and archives
-/// store the result, so any change of the formula needs a new <see cref="Commands.ProtocolVersion"/>.
+/// Computes the hash of what one write changes (docs/design/determinism.md), from the rows that <see cref="ChangeCapture"/> passes on. Logs
+/// and archives store the result, so any change of the formula needs a new <see cref="Commands.ProtocolVersion"/>.
 /// <para>
 /// Rows of users' tables are hashed in the order of their changes. For inner rows and the schema, the hashes of new rows are added and
 /// those of old rows subtracted. As a result, it does not matter when a virtual table writes its cached data, or whether it writes the same

@@ -4,8 +4,8 @@ using DistDb.Node.Engine.Numerics;
 namespace DistDb.Node.Engine.Native;
 
 /// <summary>
-/// Replaces FTS5's ranking function <c>bm25()</c>, which calls the C library's logarithm (docs/adr/0035). The formula is that of
-/// https://sqlite.org/fts5.html#the_bm25_function, with the operations in SQLite's order.
+/// Replaces FTS5's ranking function <c>bm25()</c>, which calls the C library's logarithm (docs/design/determinism.md). The formula is that
+/// of https://sqlite.org/fts5.html#the_bm25_function, with the operations in SQLite's order.
 /// </summary>
 internal static unsafe class Bm25Function
 {

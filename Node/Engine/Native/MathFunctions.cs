@@ -4,8 +4,8 @@ using DistDb.Node.Engine.Numerics;
 namespace DistDb.Node.Engine.Native;
 
 /// <summary>
-/// Replaces SQLite's transcendental functions, whose last bit depends on the processor and the C library (docs/adr/0035). They accept the
-/// same arguments: a value that is not a number, or is outside the domain, gives NULL.
+/// Replaces SQLite's transcendental functions, whose last bit depends on the processor and the C library (docs/design/determinism.md). They
+/// accept the same arguments: a value that is not a number, or is outside the domain, gives NULL.
 /// </summary>
 internal static unsafe class MathFunctions
 {

@@ -4,8 +4,8 @@ using System.Runtime.InteropServices;
 namespace DistDb.Node.Engine.Native;
 
 /// <summary>
-/// The checksum at the end of each page of a database (ADR 60). It occupies bytes that the file's header reserves, so other programs
-/// ignore it. <see cref="CountedVfs"/> stores it at each write, and checks it at each read.
+/// The checksum at the end of each page of a database (docs/design/integrity.md). It occupies bytes that the file's header reserves, so
+/// other programs ignore it. <see cref="CountedVfs"/> stores it at each write, and checks it at each read.
 /// <code>
 /// offset  bytes
 /// 4080    4      a: the low 24 bits of the content's XXH3, combined with the page's number by XOR, and then the byte 0xff

@@ -1,8 +1,8 @@
 namespace DistDb.Node.Engine.Numerics;
 
 /// <summary>
-/// Exponential functions, logarithms and hyperbolic functions with the same results on every machine (docs/adr/0035). They compute about
-/// 90 correct bits and round once. Special values are as in C99, Annex F.
+/// Exponential functions, logarithms and hyperbolic functions with the same results on every machine (docs/design/determinism.md). They
+/// compute about 90 correct bits and round once. Special values are as in C99, Annex F.
 /// </summary>
 internal static class Exponentials
 {

@@ -4,8 +4,8 @@ namespace DistDb.Node.Engine.Recomputing;
 
 /// <summary>
 /// Finds out what a recomputation changes in the stored generated columns of a table. Different digits or different rounding are expected
-/// (docs/adr/0024). But SQLite returns NULL instead of an error for arguments that it does not know, such as a later version's modifier of
-/// <c>date()</c>, and that would destroy the value.
+/// (docs/design/upgrades.md). But SQLite returns NULL instead of an error for arguments that it does not know, such as a later version's
+/// modifier of <c>date()</c>, and that would destroy the value.
 /// </summary>
 /// <param name="connection">A writer with an open transaction.</param>
 /// <param name="columns">The names of the stored generated columns; at least one.</param>

@@ -5,9 +5,9 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Engine.Statements;
 
 /// <summary>
-/// Keeps <c>ALTER TABLE</c> from changing what the rest of the schema does (docs/adr/0023). SQLite rewrites names in triggers, views,
-/// indexes and constraints, and sometimes rewrites too much: renaming the target of an upsert replaces <c>excluded</c> by the table's name,
-/// which still compiles. SQLite also drops or adds columns even if that makes a trigger fail on every write.
+/// Keeps <c>ALTER TABLE</c> from changing what the rest of the schema does (docs/design/determinism.md). SQLite rewrites names in triggers,
+/// views, indexes and constraints, and sometimes rewrites too much: renaming the target of an upsert replaces <c>excluded</c> by the
+/// table's name, which still compiles. SQLite also drops or adds columns even if that makes a trigger fail on every write.
 /// <para>Created before the statement runs, within the same transaction; <see cref="Finish"/> is called after it.</para>
 /// </summary>
 internal sealed class AlterTableCheck

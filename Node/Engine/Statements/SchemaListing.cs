@@ -4,9 +4,9 @@ using DistDb.Data.Core;
 namespace DistDb.Node.Engine.Statements;
 
 /// <summary>
-/// Hides the internal tables from clients that list tables (docs/adr/0022). In their statements, <c>sqlite_master</c>, <c>sqlite_schema</c>
-/// and <c>pragma_table_list</c> are replaced by equivalents without those tables. Also hides the path of the node's files in
-/// <c>pragma_database_list</c>, and the counter of the node's connection in <c>pragma_data_version</c>.
+/// Hides the internal tables from clients that list tables (docs/design/determinism.md). In their statements, <c>sqlite_master</c>,
+/// <c>sqlite_schema</c> and <c>pragma_table_list</c> are replaced by equivalents without those tables. Also hides the path of the node's
+/// files in <c>pragma_database_list</c>, and the counter of the node's connection in <c>pragma_data_version</c>.
 /// </summary>
 internal static class SchemaListing
 {

@@ -4,8 +4,8 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Engine.Statements;
 
 /// <summary>
-/// The temporary tables, indexes and views of a write (docs/adr/0004). All replicas create them, and drop them at the end of that write.
-/// The next write therefore finds none, whether or not its node was restarted in between.
+/// The temporary tables, indexes and views of a write (docs/design/determinism.md). All replicas create them, and drop them at the end of
+/// that write. The next write therefore finds none, whether or not its node was restarted in between.
 /// </summary>
 internal static class TemporarySchema
 {

@@ -8,9 +8,9 @@ using DistDb.Node.Engine.Native;
 namespace DistDb.Node.Engine.Statements;
 
 /// <summary>
-/// The part of a schema that decides what some statements mean (ADR 39). A write that has waited in an outbox must not run if that part has
-/// changed, even if it still compiles: after <c>state</c> was renamed, SQLite reads <c>"state" &lt;&gt; 'open'</c> as a comparison of two
-/// strings, which is true for all rows.
+/// The part of a schema that decides what some statements mean (docs/design/feed-outbox-moves.md). A write that has waited in an outbox
+/// must not run if that part has changed, even if it still compiles: after <c>state</c> was renamed, SQLite reads <c>"state" &lt;&gt;
+/// 'open'</c> as a comparison of two strings, which is true for all rows.
 /// <para>
 /// Every word of the statements, and of the views that they name, counts as a possible name. That may include too much, but needs no
 /// parser. Indexes, constraints and the triggers of tables are left out: they apply to every write that runs while they exist.

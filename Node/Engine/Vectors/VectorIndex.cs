@@ -7,8 +7,9 @@ using DistDb.Node.Engine.Native;
 namespace DistDb.Node.Engine.Vectors;
 
 /// <summary>
-/// The definition <c>CREATE INDEX i ON t (libsql_vector_idx(column, 'metric=l2', 'dimensions=3'))</c> (ADR 54). For SQLite, it is a small
-/// ordinary index whose keys are all NULL. It checks each new row, and tells <see cref="VectorSearch"/> what to search.
+/// The definition <c>CREATE INDEX i ON t (libsql_vector_idx(column, 'metric=l2', 'dimensions=3'))</c> (docs/design/determinism.md). For
+/// SQLite, it is a small ordinary index whose keys are all NULL. It checks each new row, and tells <see cref="VectorSearch"/> what to
+/// search.
 /// </summary>
 /// <param name="IsEuclidean">Whether the metric is <c>l2</c> instead of the cosine.</param>
 /// <param name="Dimensions">The last option, which <see cref="Complete"/> adds; null if another program has created the index.</param>

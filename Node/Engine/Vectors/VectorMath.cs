@@ -4,9 +4,10 @@ using System.Runtime.Intrinsics;
 namespace DistDb.Node.Engine.Vectors;
 
 /// <summary>
-/// Distances between vectors of equal length. Writes can store them, so they must have the same bits on all machines (ADR 35). That rules
-/// out <c>TensorPrimitives</c>, whose order of additions depends on the processor. Here, each sum has two lanes of doubles, and nothing is
-/// fused. Doubles cannot overflow with finite floats, so a result is finite exactly if all numbers are.
+/// Distances between vectors of equal length. Writes can store them, so they must have the same bits on all machines
+/// (docs/design/determinism.md). That rules out <c>TensorPrimitives</c>, whose order of additions depends on the processor. Here, each sum
+/// has two lanes of doubles, and nothing is fused. Doubles cannot overflow with finite floats, so a result is finite exactly if all numbers
+/// are.
 /// </summary>
 internal static class VectorMath
 {

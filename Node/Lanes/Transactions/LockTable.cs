@@ -54,9 +54,9 @@ internal sealed class TableLock(NodeId origin, LockRequest request, Deadline dea
 }
 
 /// <summary>
-/// The leader's table of the write locks of all nodes (docs/adr/0061). Lock requests wait in the <see cref="WriteQueue"/>. The table knows
-/// nothing about statements, and does not remember locks that have ended. Instead, it keeps polling the nodes, which makes up for any lost
-/// or late message. Thread safe.
+/// The leader's table of the write locks of all nodes (docs/design/transactions.md). Lock requests wait in the <see cref="WriteQueue"/>.
+/// The table knows nothing about statements, and does not remember locks that have ended. Instead, it keeps polling the nodes, which makes
+/// up for any lost or late message. Thread safe.
 /// </summary>
 /// <param name="isConnected">Returns whether a node, which may be this one, is connected.</param>
 /// <param name="send">Sends a reply to a node, which may be this one.</param>
@@ -249,8 +249,8 @@ internal sealed class LockTable(
         );
 
     /// <summary>
-    /// Answers a request once the leadership is confirmed, which under a lease is at once (ADR 52). A leader that was replaced without
-    /// knowing it would let the holder read old rows, and a rollback would never reveal that.
+    /// Answers a request once the leadership is confirmed, which under a lease is at once (docs/design/transactions.md). A leader that was
+    /// replaced without knowing it would let the holder read old rows, and a rollback would never reveal that.
     /// </summary>
     private async Task AnswerAsync(Term term, TableLock due, LockGrant grant, Failure? refusal)
     {

@@ -6,8 +6,8 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Lanes.Transactions;
 
 /// <summary>
-/// Keeps a new leader from executing writes until the other nodes have asked it for their write locks (docs/adr/0061). Otherwise a writer
-/// that has waited for the write lock could overtake its holder, whose node is only a little slower. Thread safe.
+/// Keeps a new leader from executing writes until the other nodes have asked it for their write locks (docs/design/transactions.md).
+/// Otherwise a writer that has waited for the write lock could overtake its holder, whose node is only a little slower. Thread safe.
 /// </summary>
 /// <param name="findPeers">
 /// Returns the peers that should report their locks. Waiting for a peer that was silent before the election would only add a delay.

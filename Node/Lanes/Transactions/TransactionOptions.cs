@@ -49,7 +49,9 @@ internal sealed record TransactionOptions
     /// <summary>Whether the first read must see every write that any node has acknowledged before that read.</summary>
     public bool IsStrong { get; init; }
 
-    /// <summary>Whether a strong read may rely on this node's lease, and so on clocks, instead of asking a majority (ADR 52).</summary>
+    /// <summary>
+    /// Whether a strong read may rely on this node's lease, and so on clocks, instead of asking a majority (docs/design/transactions.md).
+    /// </summary>
     public bool MayUseLease { get; init; }
 
     /// <summary>The client's IP address.</summary>

@@ -67,8 +67,8 @@ internal sealed record LaneRequest(Statement Statement, Deadline Deadline)
 }
 
 /// <summary>
-/// Executes the statements of this node's interactive transactions, with their permissions and limits (docs/adr/0061). They run in their
-/// database's lane, between two entries, in a savepoint that is always rolled back. Thread safe.
+/// Executes the statements of this node's interactive transactions, with their permissions and limits (docs/design/transactions.md). They
+/// run in their database's lane, between two entries, in a savepoint that is always rolled back. Thread safe.
 /// </summary>
 internal sealed class TransactionRunner(
     NodeId self,

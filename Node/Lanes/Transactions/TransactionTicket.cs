@@ -5,7 +5,8 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Lanes.Transactions;
 
 /// <summary>
-/// What another node needs to resume a transaction, apart from its statements (docs/adr/0061). Clients only receive it in signed form.
+/// What another node needs to resume a transaction, apart from its statements (docs/design/transactions.md). Clients only receive it in
+/// signed form.
 /// </summary>
 /// <param name="Context">The id for the log, the seed and the time. The time is 0 if no statement has run in a lane.</param>
 /// <param name="BegunAtMs">When the transaction's age was zero, by the cluster's clock, in milliseconds since 1970 UTC.</param>

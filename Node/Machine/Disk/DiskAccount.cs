@@ -5,9 +5,9 @@ using DistDb.Node.Machine.Platform;
 namespace DistDb.Node.Machine.Disk;
 
 /// <summary>
-/// The free space of the disk with a node's directory. All code that makes a file there grow takes the bytes from it first (ADR 40). The
-/// file system does the bookkeeping: the account asks it again after each mebibyte, so it also sees other programs, and deleted files need
-/// not be reported. Thread safe.
+/// The free space of the disk with a node's directory. All code that makes a file there grow takes the bytes from it first
+/// (docs/design/resources.md). The file system does the bookkeeping: the account asks it again after each mebibyte, so it also sees other
+/// programs, and deleted files need not be reported. Thread safe.
 /// </summary>
 internal sealed class DiskAccount : IDisposable
 {

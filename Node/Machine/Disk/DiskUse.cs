@@ -2,7 +2,7 @@ namespace DistDb.Node.Machine.Disk;
 
 /// <summary>
 /// What disk space is used for. As a disk fills up, the uses are refused in this order, so that each leaves room for the later ones
-/// (<see cref="DiskRoom.BytesFor"/>, ADR 40).
+/// (<see cref="DiskRoom.BytesFor"/>, docs/design/resources.md).
 /// </summary>
 internal enum DiskUse
 {

@@ -2,8 +2,8 @@ namespace DistDb.Node.Machine.Disk;
 
 /// <summary>
 /// Lets the temporary files of a restore or import wait for the room that running statements and transactions hold, until it is disposed.
-/// Otherwise, one large write of a tenant could make any restore fail (ADR 40). Unlike a <see cref="DiskScope"/>, it follows the work
-/// across awaits. Work that reads a snapshot must not wait, because the write-ahead log grows meanwhile.
+/// Otherwise, one large write of a tenant could make any restore fail (docs/design/resources.md). Unlike a <see cref="DiskScope"/>, it
+/// follows the work across awaits. Work that reads a snapshot must not wait, because the write-ahead log grows meanwhile.
 /// </summary>
 internal sealed class RoomWait : IDisposable
 {

@@ -5,10 +5,11 @@ namespace DistDb.Node.Machine.Platform;
 
 /// <summary>
 /// Provides a node's threads, tasks, clock, random numbers and disk syncs. Apart from the network, these are the only things that can make
-/// two runs differ (ADR 43). This class uses the real ones, and the simulator overrides it so that a seed determines the order of all
-/// events. Thread safe.
+/// two runs differ (docs/testing.md). This class uses the real ones, and the simulator overrides it so that a seed determines the order of
+/// all events. Thread safe.
 /// <para>The code of a node must not use <c>ConfigureAwait(false)</c>, because the simulator schedules continuations through a
-/// <see cref="SynchronizationContext"/>. An embedded node uses one too, to stay out of its application's thread pool (ADR 59).</para>
+/// <see cref="SynchronizationContext"/>. An embedded node uses one too, to stay out of its application's thread pool
+/// (docs/design/dotnet.md).</para>
 /// </summary>
 /// <param name="time">The clock.</param>
 internal class NodeRuntime(TimeProvider time)

@@ -27,7 +27,9 @@ internal sealed record DatabaseReport(UInt128 Hash, string? Damage = null, bool 
     public static DatabaseReport Unchecked(string problem) => new(0, Problem: problem);
 }
 
-/// <summary>Decides which nodes have the right content of one database, and which verdict follows from that (ADR 9).</summary>
+/// <summary>
+/// Decides which nodes have the right content of one database, and which verdict follows from that (docs/design/integrity.md).
+/// </summary>
 internal sealed class ComparisonTally
 {
     private readonly NodeId[] _voters;

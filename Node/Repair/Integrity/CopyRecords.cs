@@ -10,11 +10,11 @@ namespace DistDb.Node.Repair.Integrity;
 
 /// <summary>
 /// Remembers on disk which of this node's files are copies, because comparisons and backups from before a copy refer to a different file
-/// (ADR 44). Thread safe.
+/// (docs/design/integrity.md). Thread safe.
 /// <code>
 /// copies    lines "index 0 is-complete name arrival"; the last one of a file counts
 /// </code>
-/// Older lines have another value in the second field, and no arrival (ADR 31).
+/// Older lines have another value in the second field, and no arrival (docs/design/upgrades.md).
 /// </summary>
 internal sealed class CopyRecords
 {

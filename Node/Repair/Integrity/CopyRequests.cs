@@ -12,9 +12,9 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Repair.Integrity;
 
 /// <summary>
-/// Decides which snapshot this node requests next and from whom, and which one it installs (ADR 44). The cluster's file comes first,
-/// because it lets the node follow the log. Then it asks for its missing, stopped and damaged databases one by one, each from a
-/// peer that trusts its own file. Thread safe.
+/// Decides which snapshot this node requests next and from whom, and which one it installs (docs/design/integrity.md). The cluster's file
+/// comes first, because it lets the node follow the log. Then it asks for its missing, stopped and damaged databases one by one, each from
+/// a peer that trusts its own file. Thread safe.
 /// </summary>
 internal sealed class CopyRequests(
     DatabaseSet databases,

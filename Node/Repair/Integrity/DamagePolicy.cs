@@ -14,8 +14,8 @@ namespace DistDb.Node.Repair.Integrity;
 
 /// <summary>
 /// Decides what happens to a damaged database. A database with a wrong checksum is certainly damaged, and is kept until its copy has
-/// arrived (ADR 60). A database that only SQLite finds damaged is replaced at once, or kept until a comparison has shown whether another
-/// node has a better copy. Thread safe.
+/// arrived (docs/design/integrity.md). A database that only SQLite finds damaged is replaced at once, or kept until a comparison has shown
+/// whether another node has a better copy. Thread safe.
 /// </summary>
 internal sealed class DamagePolicy(
     NodeId self,

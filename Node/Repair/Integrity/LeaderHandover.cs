@@ -5,7 +5,9 @@ using DistDb.Node.Machine;
 
 namespace DistDb.Node.Repair.Integrity;
 
-/// <summary>Transfers leadership away from a node whose files, disk or backlog keep it from executing writes (ADR 44).</summary>
+/// <summary>
+/// Transfers leadership away from a node whose files, disk or backlog keep it from executing writes (docs/design/integrity.md).
+/// </summary>
 internal sealed partial class LeaderHandover(
     ReplicationOptions options,
     HealthMonitor health,

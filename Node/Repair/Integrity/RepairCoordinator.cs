@@ -14,11 +14,11 @@ using DistDb.Node.Storage;
 namespace DistDb.Node.Repair.Integrity;
 
 /// <summary>
-/// Repairs this node's database files (ADR 44), and updates their <see cref="FileHealth"/>. Its members appear in the order of a
-/// repair: a file is suspected, condemned and set aside, and then a copy is installed and confirmed. Thread safe, but a member that moves
-/// files requires the lanes of those files.
-/// <para><see cref="DamagePolicy"/> and the verdicts in the log (ADR 9) decide which files are bad, and <see cref="CopyRequests"/> fetches
-/// the copies from other nodes.</para>
+/// Repairs this node's database files (docs/design/integrity.md), and updates their <see cref="FileHealth"/>. Its members appear in the
+/// order of a repair: a file is suspected, condemned and set aside, and then a copy is installed and confirmed. Thread safe, but a member
+/// that moves files requires the lanes of those files.
+/// <para><see cref="DamagePolicy"/> and the verdicts in the log (docs/design/integrity.md) decide which files are bad, and
+/// <see cref="CopyRequests"/> fetches the copies from other nodes.</para>
 /// </summary>
 internal sealed partial class RepairCoordinator(
     NodeFolder folder,

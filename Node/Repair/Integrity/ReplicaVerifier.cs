@@ -11,9 +11,9 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Repair.Integrity;
 
 /// <summary>
-/// Compares this node's data with that of the other nodes in the background, to detect replicas that have diverged (ADR 9). The leader
-/// coordinates the scheduled verifications, and those that a node needs after it has started or copied a database. Any node can coordinate
-/// a verification that its operator has requested, or one of a single database. Thread safe.
+/// Compares this node's data with that of the other nodes in the background, to detect replicas that have diverged
+/// (docs/design/integrity.md). The leader coordinates the scheduled verifications, and those that a node needs after it has started or
+/// copied a database. Any node can coordinate a verification that its operator has requested, or one of a single database. Thread safe.
 /// </summary>
 /// <param name="options">The intervals.</param>
 /// <param name="position">How far the databases have applied the log.</param>

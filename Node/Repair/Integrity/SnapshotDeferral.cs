@@ -5,7 +5,7 @@ namespace DistDb.Node.Repair.Integrity;
 
 /// <summary>
 /// Tracks whether this node has fallen behind the start of the leader's log, and decides whether it then fetches the changed databases
-/// before it installs the cluster's file (ADR 44). Not thread safe; <see cref="CopyRequests"/> owns it.
+/// before it installs the cluster's file (docs/design/integrity.md). Not thread safe; <see cref="CopyRequests"/> owns it.
 /// <para>
 /// Only a read replica fetches the databases first, so that its local reads and offline writes continue if its link fails. A voter does
 /// not, because a majority may be waiting for it.

@@ -13,8 +13,9 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Repair.Integrity;
 
 /// <summary>
-/// Ensures that each database with a known difference gets a verdict (ADR 9). The leader has such a database compared, and raises an alarm
-/// at once if the marks alone rule out a majority. The other nodes record the results, in case they become the leader. Thread safe.
+/// Ensures that each database with a known difference gets a verdict (docs/design/integrity.md). The leader has such a database compared,
+/// and raises an alarm at once if the marks alone rule out a majority. The other nodes record the results, in case they become the leader.
+/// Thread safe.
 /// </summary>
 /// <param name="submit">Appends an alarm to the log.</param>
 internal sealed partial class VerdictProposer(

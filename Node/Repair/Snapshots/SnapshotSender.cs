@@ -13,8 +13,8 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Repair.Snapshots;
 
 /// <summary>
-/// Gives peers snapshots of this node's files while they are in use (ADR 7). It keeps a read transaction for each, and reads the chunks
-/// when they are requested, so it needs no room for a copy. Thread safe.
+/// Gives peers snapshots of this node's files while they are in use (docs/design/log.md). It keeps a read transaction for each, and reads
+/// the chunks when they are requested, so it needs no room for a copy. Thread safe.
 /// </summary>
 /// <param name="send">Sends a message to a peer.</param>
 /// <param name="isConnected">Whether a peer is connected.</param>

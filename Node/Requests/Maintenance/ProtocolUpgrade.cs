@@ -10,7 +10,7 @@ namespace DistDb.Node.Requests.Maintenance;
 
 /// <summary>
 /// Raises the cluster's <see cref="ProtocolVersion"/> once all members support this node's version, and none postpones the upgrade.
-/// Afterwards it marks this node's log, so that the previous release refuses the directory (docs/adr/0031).
+/// Afterwards it marks this node's log, so that the previous release refuses the directory (docs/design/upgrades.md).
 /// </summary>
 internal sealed partial class ProtocolUpgrade(
     RaftLoop raft,

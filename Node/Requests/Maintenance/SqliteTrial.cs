@@ -9,7 +9,7 @@ using DistDb.Node.Storage;
 
 namespace DistDb.Node.Requests.Maintenance;
 
-/// <summary>Tries another version of SQLite on copies of this node's databases (docs/adr/0024).</summary>
+/// <summary>Tries another version of SQLite on copies of this node's databases (docs/design/upgrades.md).</summary>
 internal sealed class SqliteTrial(NodeFolder folder, DatabaseSet databases, ContentPinner pinner, NodeRuntime runtime)
 {
     /// <summary>Returns a sentence for each constraint that rows would violate with the library.</summary>

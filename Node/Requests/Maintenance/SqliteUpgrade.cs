@@ -14,7 +14,7 @@ namespace DistDb.Node.Requests.Maintenance;
 
 /// <summary>
 /// Changes the cluster to a newer SQLite once all members have it. Until then, upgraded nodes execute the log with the one that the cluster
-/// uses (docs/adr/0024).
+/// uses (docs/design/upgrades.md).
 /// </summary>
 /// <param name="mayBeAtPeer">Returns whether another node may have a good file of a database.</param>
 internal sealed partial class SqliteUpgrade(

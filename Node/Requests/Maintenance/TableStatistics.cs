@@ -10,9 +10,9 @@ using DistDb.Node.Requests.Writes;
 namespace DistDb.Node.Requests.Maintenance;
 
 /// <summary>
-/// Keeps the statistics of tables current, so that SQLite chooses good query plans (ADR 63). It sends a <see cref="StatisticsUpdate"/> for
-/// <c>PRAGMA optimize</c>, after a new index, and regularly for each database that has changed. Thread safe, except for
-/// <see cref="Sweep"/>.
+/// Keeps the statistics of tables current, so that SQLite chooses good query plans (docs/design/determinism.md). It sends a
+/// <see cref="StatisticsUpdate"/> for <c>PRAGMA optimize</c>, after a new index, and regularly for each database that has changed. Thread
+/// safe, except for <see cref="Sweep"/>.
 /// </summary>
 /// <param name="interval">See <see cref="MaintenanceOptions.AnalyzeInterval"/>.</param>
 internal sealed partial class TableStatistics(

@@ -12,7 +12,9 @@ using DistDb.Node.Requests.Writes;
 
 namespace DistDb.Node.Requests.Offline;
 
-/// <summary>Connects the parts for offline writes with each other and with the replica (ADR 39). Thread safe.</summary>
+/// <summary>
+/// Connects the parts for offline writes with each other and with the replica (docs/design/feed-outbox-moves.md). Thread safe.
+/// </summary>
 internal sealed class OfflineService
 {
     private readonly DatabaseSet _databases;

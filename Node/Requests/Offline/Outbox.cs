@@ -7,9 +7,9 @@ using DistDb.Node.Lanes;
 namespace DistDb.Node.Requests.Offline;
 
 /// <summary>
-/// Stores the offline writes that this node has accepted while it could not reach a majority, in one queue for each database (ADR 39). It
-/// decides which writes to send and what the leader's responses mean, but has no clock or network of its own. Every change is written to
-/// disk before it takes effect. Thread safe.
+/// Stores the offline writes that this node has accepted while it could not reach a majority, in one queue for each database
+/// (docs/design/feed-outbox-moves.md). It decides which writes to send and what the leader's responses mean, but has no clock or network of
+/// its own. Every change is written to disk before it takes effect. Thread safe.
 /// <para>Three rules ensure that each write is executed exactly once:</para>
 /// <list type="number">
 /// <item>Each round begins by starting a new epoch. From then on, the leader rejects everything that was sent earlier, even by an earlier

@@ -48,8 +48,8 @@ internal sealed class WriteLock(Guid id, LockTarget target, Deadline deadline, T
 }
 
 /// <summary>
-/// The write locks of this node's transactions (docs/adr/0061). It asks the leader for them, answers the leader's questions, and asks each
-/// new leader again. Thread safe; it never calls other components while it holds its lock.
+/// The write locks of this node's transactions (docs/design/transactions.md). It asks the leader for them, answers the leader's questions,
+/// and asks each new leader again. Thread safe; it never calls other components while it holds its lock.
 /// </summary>
 /// <param name="resendInterval">A request without a reply is sent again after this time.</param>
 /// <param name="describeQuorum">Returns an explanation for clients of which nodes are missing.</param>

@@ -22,9 +22,9 @@ using static DistDb.Node.Requests.Transactions.TransactionStage;
 namespace DistDb.Node.Requests.Transactions;
 
 /// <summary>
-/// An interactive transaction, on the node where its client began it (docs/adr/0061). It reads from a snapshot or runs in its database's
-/// lane, and takes the write lock at its <see cref="LockTime"/>. Its <see cref="TransactionStage"/> records its progress, and only
-/// <see cref="Move"/> changes the stage.
+/// An interactive transaction, on the node where its client began it (docs/design/transactions.md). It reads from a snapshot or runs in its
+/// database's lane, and takes the write lock at its <see cref="LockTime"/>. Its <see cref="TransactionStage"/> records its progress, and
+/// only <see cref="Move"/> changes the stage.
 /// <para>Not thread safe, except for <see cref="Stage"/>, <see cref="TryRollBack"/>, <see cref="Dispose"/>, <see cref="Describe"/>,
 /// <see cref="EndIfRefused"/> and <see cref="FindTimeout"/>.</para>
 /// </summary>
@@ -384,7 +384,7 @@ internal sealed class Transaction(
 
     /// <summary>
     /// As in SQLite, a transaction without the write lock sees the commits before its first read, not only those before its beginning
-    /// (docs/adr/0058). In the lane, that applies to each statement.
+    /// (docs/design/transactions.md). In the lane, that applies to each statement.
     /// </summary>
     /// <returns>Null, or why the transaction cannot see those commits.</returns>
     private ValueTask<Failure?> WaitForCommitsAsync(Statement statement, Deadline deadline, CancellationToken cancellationToken)

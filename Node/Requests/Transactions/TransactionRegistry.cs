@@ -14,7 +14,7 @@ using DistDb.Node.Requests.Writes;
 
 namespace DistDb.Node.Requests.Transactions;
 
-/// <summary>The interactive transactions of this node's clients (docs/adr/0061). Thread safe.</summary>
+/// <summary>The interactive transactions of this node's clients (docs/design/transactions.md). Thread safe.</summary>
 /// <param name="suspect">Schedules a comparison of a database's replicas, because they may have diverged.</param>
 internal sealed class TransactionRegistry(
     NodeId self,

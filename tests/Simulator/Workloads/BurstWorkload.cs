@@ -12,9 +12,10 @@ using DistDb.Tests.Support;
 namespace DistDb.Tests.Simulator.Workloads;
 
 /// <summary>
-/// Bursts of transactions on one node, which contend for the write lock (ADR 61). Most append a row with a unique number to a table, so
-/// each state of that table has its own sum. Whatever a client sees must be a state that the final table has passed through, even if its
-/// transaction then fails or rolls back. A lock holder that reads on any node must see exactly the state before its own row (ADR 58).
+/// Bursts of transactions on one node, which contend for the write lock (docs/design/transactions.md). Most append a row with a unique
+/// number to a table, so each state of that table has its own sum. Whatever a client sees must be a state that the final table has passed
+/// through, even if its transaction then fails or rolls back. A lock holder that reads on any node must see exactly the state before its
+/// own row (docs/design/transactions.md).
 /// </summary>
 /// <param name="cluster">The cluster.</param>
 /// <param name="database">The database for its tables.</param>

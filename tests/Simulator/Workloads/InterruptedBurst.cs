@@ -6,8 +6,8 @@ using TimeoutNow = DistDb.Node.Raft.TimeoutNow;
 namespace DistDb.Tests.Simulator.Workloads;
 
 /// <summary>
-/// A burst of transactions (ADR 61) meets one fault at a difficult moment. During random faults, any transaction is allowed to fail. Here
-/// there are no other faults, so most of them must succeed. <see cref="BurstWorkload"/> checks what they have seen.
+/// A burst of transactions (docs/design/transactions.md) meets one fault at a difficult moment. During random faults, any transaction is
+/// allowed to fail. Here there are no other faults, so most of them must succeed. <see cref="BurstWorkload"/> checks what they have seen.
 /// </summary>
 internal sealed class InterruptedBurst : Workload
 {

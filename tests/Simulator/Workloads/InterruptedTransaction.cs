@@ -9,8 +9,9 @@ using DistDb.Tests.Checkers.Linearizability;
 namespace DistDb.Tests.Simulator.Workloads;
 
 /// <summary>
-/// A transaction meets another writer, a change of the leader, or the stop of its own node at a difficult moment (ADR 61). During random
-/// faults, a transaction is always allowed to fail. Here there are no other faults, so only one outcome is right.
+/// A transaction meets another writer, a change of the leader, or the stop of its own node at a difficult moment
+/// (docs/design/transactions.md). During random faults, a transaction is always allowed to fail. Here there are no other faults, so only
+/// one outcome is right.
 /// </summary>
 /// <param name="cluster">The cluster, which is healthy and has at least three voters.</param>
 /// <param name="findLeader">Returns the machine of the current leader, or null.</param>

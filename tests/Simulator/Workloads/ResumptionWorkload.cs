@@ -9,8 +9,9 @@ using DistDb.Tests.Support;
 namespace DistDb.Tests.Simulator.Workloads;
 
 /// <summary>
-/// Slow transactions, so that most new leaders have to resume one (ADR 61). Each appends to a chain what it has seen of that chain. So the
-/// rows show whether the transactions were serializable, complete, and committed once, with the values that their clients were told.
+/// Slow transactions, so that most new leaders have to resume one (docs/design/transactions.md). Each appends to a chain what it has seen
+/// of that chain. So the rows show whether the transactions were serializable, complete, and committed once, with the values that their
+/// clients were told.
 /// </summary>
 internal sealed class ResumptionWorkload(RandomCluster cluster) : Workload(cluster)
 {

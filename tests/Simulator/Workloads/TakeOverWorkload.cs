@@ -10,8 +10,9 @@ using DistDb.Tests.Support;
 namespace DistDb.Tests.Simulator.Workloads;
 
 /// <summary>
-/// Bursts of clients that take their transactions to another node when theirs fails, as the .NET provider does (ADR 61). Each appends the
-/// length of a chain to that chain. Some have read it on another connection, so that no result of their own shows an outdated value.
+/// Bursts of clients that take their transactions to another node when theirs fails, as the .NET provider does
+/// (docs/design/transactions.md). Each appends the length of a chain to that chain. Some have read it on another connection, so that no
+/// result of their own shows an outdated value.
 /// </summary>
 /// <param name="cluster">The cluster.</param>
 /// <param name="database">The database for its table.</param>

@@ -6,7 +6,8 @@ namespace DistDb.Tests.Simulator.Workloads;
 
 /// <summary>
 /// A steady stream of writes to several tenants, which followers defer, and whose files are closed between them if only a few may be open
-/// (ADR 62). Clients of a follower must not notice that. The cluster has no other faults, until all nodes may lose power at the end.
+/// (docs/design/lanes.md). Clients of a follower must not notice that. The cluster has no other faults, until all nodes may lose power at
+/// the end.
 /// </summary>
 /// <param name="cluster">The cluster, which is healthy.</param>
 /// <param name="leader">The machine of its leader.</param>

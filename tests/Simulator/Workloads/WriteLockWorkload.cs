@@ -13,8 +13,8 @@ using DistDb.Tests.Support;
 namespace DistDb.Tests.Simulator.Workloads;
 
 /// <summary>
-/// Transactions that have the write lock, on any node (ADR 61). Some lose it without a notice, and some reach the leader with a write that
-/// has another effect there. Each must see one state, and commit exactly what its client has seen.
+/// Transactions that have the write lock, on any node (docs/design/transactions.md). Some lose it without a notice, and some reach the
+/// leader with a write that has another effect there. Each must see one state, and commit exactly what its client has seen.
 /// </summary>
 internal sealed class WriteLockWorkload(RandomCluster cluster) : Workload(cluster)
 {

@@ -56,8 +56,8 @@ public sealed partial class SourceRuleTests
             .BeEmpty();
 
     /// <summary>
-    /// Such calls would make a simulation differ from run to run (ADR 43). Not a list of banned symbols, because many calls are wrong
-    /// only with certain arguments.
+    /// Such calls would make a simulation differ from run to run (docs/testing.md). Not a list of banned symbols, because many calls are
+    /// wrong only with certain arguments.
     /// </summary>
     [Fact]
     public void The_replica_gets_threads_clocks_and_random_numbers_only_from_its_runtime() =>
@@ -81,7 +81,7 @@ public sealed partial class SourceRuleTests
                 "only a default may depend on the machine"
             );
 
-    /// <summary>A file that grows around the account could fill the disk. See ADR 40.</summary>
+    /// <summary>A file that grows around the account could fill the disk. See docs/design/resources.md.</summary>
     [Fact]
     public void Files_are_written_through_the_account_of_their_disk() =>
         SourceFiles()

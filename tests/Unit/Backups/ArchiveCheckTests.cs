@@ -7,7 +7,9 @@ using Microsoft.Extensions.Time.Testing;
 
 namespace DistDb.Tests.Unit.Backups;
 
-/// <summary>Two logs that agree up to an entry, as after a data directory was copied, never mix in an archive (ADR 57).</summary>
+/// <summary>
+/// Two logs that agree up to an entry, as after a data directory was copied, never mix in an archive (docs/design/backups.md).
+/// </summary>
 public sealed class ArchiveCheckTests : IDisposable
 {
     private const int CommonCount = 7;

@@ -99,7 +99,7 @@ public sealed class CallCodecTests
 
         new Frame(FrameKind.Call, 1, Bytes(CallCodec.Write, call)).WriteTo(frame);
 
-        var example = Markdown.CodeBlocks("text", Repository.Read("docs/clients/protocol.md"))[^1];
+        var example = Markdown.CodeBlocks("text", Repository.Read("docs/design/protocol.md"))[^1];
         string.Concat(example.Split('\n').Select(line => line.Split("  ")[0].Replace(" ", "")))
             .Should()
             .Be(Convert.ToHexStringLower(frame.Written.Span));

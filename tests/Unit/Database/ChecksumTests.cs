@@ -9,7 +9,7 @@ using Microsoft.Data.Sqlite;
 
 namespace DistDb.Tests.Unit.Database;
 
-/// <summary>The checksums of pages (ADR 60), on a single file.</summary>
+/// <summary>The checksums of pages (docs/design/integrity.md), on a single file.</summary>
 public sealed class ChecksumTests : IDisposable
 {
     private const int PageBytes = PageChecksum.PageBytes;

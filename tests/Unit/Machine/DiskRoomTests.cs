@@ -9,7 +9,9 @@ using static DistDb.Tests.Support.Sql.TestDatabase;
 
 namespace DistDb.Tests.Unit.Machine;
 
-/// <summary>A database on a disk of 32 MiB, of which 4 are reserved (ADR 40). The disk's free space is computed from the files.</summary>
+/// <summary>
+/// A database on a disk of 32 MiB, of which 4 are reserved (docs/design/resources.md). The disk's free space is computed from the files.
+/// </summary>
 public sealed class DiskRoomTests : IDisposable
 {
     private const long MiB = 1 << 20;

@@ -2,7 +2,7 @@ using DistDb.Node.Raft;
 
 namespace DistDb.Tests.Unit.Raft;
 
-/// <summary>The rules of leases that random clusters reach too rarely (ADR 52).</summary>
+/// <summary>The rules of leases that random clusters reach too rarely (docs/design/transactions.md).</summary>
 public sealed class LeaseHoldersTests
 {
     private readonly LeaseHolders _holders = new(earlierEndAt: TimeSpan.Zero);

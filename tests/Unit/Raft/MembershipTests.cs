@@ -227,7 +227,7 @@ public sealed class MembershipTests
 
     // Thesis §4.2.1: "the new server joins the cluster as a non-voting member: the leader replicates log entries to it". Here, a learner
     // receives entries only after they are committed. With uncommitted entries it could refuse its vote to a candidate that lacks them,
-    // although it cannot be elected itself (ADR 8).
+    // although it cannot be elected itself (docs/design/membership.md).
     [Fact]
     public void Learners_receive_only_committed_entries()
     {

@@ -42,7 +42,7 @@ public sealed class ReadTests
         node.Reads.Should().Equal(new ReadState(7, new(1)));
     }
 
-    // ADR 52: the leader still has the lost log's match index, and would commit entries that the new log lacks.
+    // docs/design/transactions.md: the leader still has the lost log's match index, and would commit entries that the new log lacks.
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

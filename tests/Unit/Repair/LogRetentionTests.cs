@@ -5,7 +5,7 @@ using DistDb.Node.Transport;
 
 namespace DistDb.Tests.Unit.Repair;
 
-/// <summary>How much of the log is kept (ADR 44).</summary>
+/// <summary>How much of the log is kept (docs/design/integrity.md).</summary>
 public sealed class LogRetentionTests
 {
     [Theory]

@@ -121,7 +121,7 @@ public sealed class PeerMessageCodecTests
         var kinds = messages.Select(m => (int)Encode([m])[0]);
 
         int[] known = [.. Enumerable.Range(1, 11), 15, 16, .. Enumerable.Range(20, 8), 30, 31, 35, 36, 37, 40, 41, 50, 51, 52];
-        kinds.Should().BeSubsetOf(known, "a new kind needs a gate (ADR 31)");
+        kinds.Should().BeSubsetOf(known, "a new kind needs a gate (docs/design/upgrades.md)");
     }
 
     private const int Kinds = 26;

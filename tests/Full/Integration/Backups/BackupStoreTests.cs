@@ -4,7 +4,7 @@ using DistDb.Node.Machine.Disk;
 
 namespace DistDb.Tests.Integration.Backups;
 
-/// <summary>Lists that share objects (ADR 50).</summary>
+/// <summary>Lists that share objects (docs/design/backups.md).</summary>
 public sealed class BackupStoreTests : IDisposable
 {
     private readonly DirectoryInfo _place = Directory.CreateTempSubdirectory("distdb-backup-store-");

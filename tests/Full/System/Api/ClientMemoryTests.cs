@@ -3,7 +3,9 @@ using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Api;
 
-/// <summary>All that a node buffers or keeps for a client counts, and every read passes the limit of readers (docs/adr/0041).</summary>
+/// <summary>
+/// All that a node buffers or keeps for a client counts, and every read passes the limit of readers (docs/design/resources.md).
+/// </summary>
 public sealed class ClientMemoryTests(ClientMemoryTests.Fixture fixture) : IClassFixture<ClientMemoryTests.Fixture>
 {
     private const int MemoryBytes = 8_000_000;

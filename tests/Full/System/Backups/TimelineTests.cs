@@ -3,7 +3,9 @@ using DistDb.Tools;
 
 namespace DistDb.Tests.System.Backups;
 
-/// <summary>A restore follows the history of its own cluster, and tells databases apart by more than their names (ADR 57).</summary>
+/// <summary>
+/// A restore follows the history of its own cluster, and tells databases apart by more than their names (docs/design/backups.md).
+/// </summary>
 public sealed class TimelineTests : IAsyncLifetime
 {
     private readonly BackupPlace _place = new();

@@ -2,7 +2,7 @@ using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Cluster;
 
-/// <summary>What operators and clients see while a cluster is incomplete, or after it has split (ADR 8).</summary>
+/// <summary>What operators and clients see while a cluster is incomplete, or after it has split (docs/design/membership.md).</summary>
 public sealed class FormationTests
 {
     [Theory]

@@ -3,7 +3,9 @@ using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Data;
 
-/// <summary>A blocking call never needs the thread pool (ADR 59). Each test runs a <see cref="BlockedApplication"/>.</summary>
+/// <summary>
+/// A blocking call never needs the thread pool (docs/design/dotnet.md). Each test runs a <see cref="BlockedApplication"/>.
+/// </summary>
 public sealed class BlockedThreadPoolTests : IDisposable
 {
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-blocked-");

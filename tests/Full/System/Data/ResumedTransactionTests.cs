@@ -7,7 +7,7 @@ using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Data;
 
-/// <summary>The provider takes an open transaction to another node when its own is killed (ADR 61).</summary>
+/// <summary>The provider takes an open transaction to another node when its own is killed (docs/design/transactions.md).</summary>
 [Collection(nameof(AloneInProcess))]
 public sealed class ResumedTransactionTests
 {

@@ -3,7 +3,9 @@ using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Resources;
 
-/// <summary>On a full disk, the statement fails, and the node continues (ADR 40). Each node has its own small disk.</summary>
+/// <summary>
+/// On a full disk, the statement fails, and the node continues (docs/design/resources.md). Each node has its own small disk.
+/// </summary>
 public sealed class FullDiskTests : IAsyncDisposable
 {
     private const int MiB = 1 << 20;

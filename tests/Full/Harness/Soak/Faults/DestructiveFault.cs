@@ -9,7 +9,8 @@ internal abstract class DestructiveFault : Fault
     public override bool NeedsPeers => true;
 
     /// <summary>
-    /// Whether only a comparison of all nodes finds the damage. If one of them needed a copy first, an operator would have to decide (ADR 9).
+    /// Whether only a comparison of all nodes finds the damage. If one of them needed a copy first, an operator would have to decide
+    /// (docs/design/integrity.md).
     /// </summary>
     protected virtual bool NeedsComparison => false;
 
