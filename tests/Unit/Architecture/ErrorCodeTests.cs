@@ -6,18 +6,21 @@ using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Unit.Architecture;
 
-/// <summary>The nodes, the clients and docs/errors.md agree on the error codes.</summary>
+/// <summary>The nodes, the clients and the OpenAPI document agree on the error codes.</summary>
 public sealed class ErrorCodeTests
 {
     [Fact]
     public void Each_error_code_is_documented_with_its_effect_and_whether_to_retry()
     {
-        var codes = JsonNode.Parse(Repository.Read("Node/Api/openapi.json"))!["components"]!["schemas"]!["ProblemCode"]!["enum"]!.AsArray();
+        var schema = JsonNode.Parse(Repository.Read("Node/Api/openapi.json"))!["components"]!["schemas"]!["ProblemCode"]!;
+        var errors = schema["x-errors"]!.AsObject();
 
-        var sections = Repository.Read("docs/errors.md").Split("\n### `")[1..];
-
-        sections.Select(section => section.Split('`')[0]).Should().BeEquivalentTo(codes.Select(code => code!.GetValue<string>()));
-        sections.Should().AllSatisfy(section => section.Should().ContainAll("**Effect:**", "**Retry:**", "**What now:**"));
+        errors.Select(error => error.Key).Should().BeEquivalentTo(schema["enum"]!.AsArray().Select(code => (string)code!));
+        errors.Should().AllSatisfy(error => error.Value!.AsObject().Should().ContainKeys("meaning", "effect", "retry", "remedy"));
+        Enum.GetValues<FailureCode>()
+            .Select(Problem.Of)
+            .Should()
+            .AllSatisfy(problem => ((int)errors[problem.Code]!["status"]!).Should().Be(problem.Status));
     }
 
     [Fact]

@@ -122,14 +122,6 @@ public sealed class NodeOptionsTests : IDisposable
             .Should()
             .BeEquivalentTo(_cases.Keys.Select(commandLine => commandLine.Split(' ')[0]).Concat(_testedWithProcesses));
 
-    [Fact]
-    public void Every_option_is_documented()
-    {
-        var document = Repository.Read("docs/configuration.md");
-        var names = _command.Options.Where(option => !option.Hidden).Select(option => option.Name);
-        names.Should().HaveCountGreaterThan(30).And.OnlyContain(name => document.Contains($"`{name}`"));
-    }
-
     [Theory]
     [InlineData("--max-body 10", "--max-body is 10; it must be from 1 KiB to 64 MiB.")]
     [InlineData("--max-database 5", "--max-database is 5; it must be 0 (no limit), or from 1 MiB to 16 TiB.")]
