@@ -444,7 +444,10 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
         var nginx = Prerequisites.Program("nginx");
         var (moved, kept) = (await pair.CreateAsync("shop_7"), await pair.CreateAsync("shop_70"));
         var (folder, port) = (Directory.CreateDirectory(Path.Combine(Source.Folder, "nginx")).FullName, FreePorts.Find(1));
-        var document = Repository.Read("docs/tenants.md").Split("\n## Move a database")[1].Replace("listen 8080", $"listen 127.0.0.1:{port}");
+        var document = Repository
+            .Read("docs/tenants.md")
+            .Split("\n## Move a database")[1]
+            .Replace("listen 8080", $"listen 127.0.0.1:{port}");
         foreach (var node in (int[])[1, 2])
         {
             document = document
