@@ -10,7 +10,7 @@ namespace DistDb.Node.Host;
 
 /// <summary>
 /// The unchecked settings of backups, the archive and a restore, from the command line or from an application's options. Each has the
-/// name of its option in <c>docs/configuration.md</c>. An empty location means none.
+/// name of its option in <c>docs/options.md</c>. An empty location means none.
 /// </summary>
 /// <param name="NameOf">Returns the name by which the user knows an option such as <c>--backup-to</c>, for errors.</param>
 internal sealed record BackupSettings(
