@@ -217,7 +217,8 @@ await check('@prisma/adapter-libsql', async () => {
 });
 
 // The URL of another database, from docs/clients/javascript.md.
-const documented = readFileSync(new URL('../../../docs/clients/javascript.md', import.meta.url), 'utf8').match(/http:\/\/localhost:8080(\/db\/<name>[^`]*)`/)[1];
+const documented = readFileSync(new URL('../../../docs/clients/javascript.md', import.meta.url), 'utf8')
+  .match(/http:\/\/localhost:8080(\/db\/<name>[^`]*)`/)[1];
 const shop = nodes.map(node => node + documented.replace('<name>', 'shop'));
 await fetch(`${nodes[0]}/query`, { method: 'POST', body: '{"command":"create_db","database":"shop","if_not_exists":true}' });
 const insertIntoShop = {

@@ -1,5 +1,4 @@
 using System.Reflection;
-using DistDb.Tests.Support;
 using Microsoft.Extensions.Logging;
 
 namespace DistDb.Tests.Unit.Architecture;

@@ -4,7 +4,6 @@ using DistDb.Node.Commands;
 using DistDb.Node.Host;
 using DistDb.Node.Machine.Settings;
 using DistDb.Node.Machine.Telemetry;
-using DistDb.Tests.Support;
 using DistDb.Tools.NodeCommands;
 using Microsoft.Extensions.Logging;
 
