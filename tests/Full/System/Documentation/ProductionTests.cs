@@ -89,6 +89,32 @@ public sealed partial class ProductionTests : IDisposable
         await Wait.ForAsync(() => RunAsync(SettingsOf(3), "distdb health --url db3.example.org:8080"));
     }
 
+    [Theory]
+    [Trait("Suite", "large")]
+    [InlineData(0)]
+    [InlineData(2)]
+    public async Task A_new_machine_replaces_a_lost_one(int lost)
+    {
+        var page = Repository.Read("docs/production.md");
+        await RunAsync(_folder.FullName, Markdown.CodeBlocks("sh", page)[0]);
+        for (var id = 0; id < 3; id++)
+        {
+            StartLikeTheService(id);
+        }
+
+        await Wait.ForAsync(() => RunAsync(Own, "distdb doctor"));
+        await RunAsync(Own, """distdb shell -c "CREATE TABLE orders AS SELECT 'tea' AS item" """);
+        _nodes[lost].Kill();
+        Directory.Delete(Path.Combine(_folder.FullName, $"machine-{lost}"), recursive: true);
+
+        var join = page.Split('`').Single(code => code.StartsWith("DISTDB_JOIN=", StringComparison.Ordinal));
+        await File.AppendAllTextAsync(Path.Combine(SettingsOf(lost), "distdb.env"), $"\n{OnLoopback(join)}\n");
+        StartLikeTheService(lost);
+
+        await Wait.ForAsync(() => RunAsync(Own, $"distdb health --url db{lost}.example.org:8080"));
+        (await RunAsync(Own, "distdb show-all --table orders")).Should().Contain("tea").And.Contain("identical: 3 nodes");
+    }
+
     [Fact]
     public async Task Added_nodes_get_the_next_ids_and_the_settings_of_node_0()
     {
