@@ -12,7 +12,8 @@ using SQLitePCL;
 namespace DistDb.Node.Engine;
 
 /// <summary>
-/// A SQLite library in this process. The result of a write can depend on its version, so all replicas use the same library (docs/adr/0024).
+/// A SQLite library in this process. The result of a write can depend on its version, so all replicas use the same library
+/// (docs/design/upgrades.md).
 /// </summary>
 internal sealed unsafe class SqliteLibrary
 {
@@ -114,7 +115,7 @@ internal sealed unsafe class SqliteLibrary
 
     /// <summary>
     /// Identifies the library by what can change the result of a write: its source, its compile options, and how it rounds. It is the same
-    /// on most systems (docs/platforms.md).
+    /// on most systems (docs/install.md#platforms).
     /// </summary>
     public string Fingerprint { get; }
 

@@ -7,9 +7,9 @@ using DistDb.Tools.Client;
 namespace DistDb.Tools.Backup;
 
 /// <summary>
-/// Moves a database to another cluster: freeze its writes, copy and compare, commit, activate, delete (ADR 48). It keeps no state of its
-/// own. Whatever an earlier run has left is undone if the source has not committed it, and completed otherwise. The methods return the
-/// source's state, and throw a <see cref="NodeFailure"/> or <see cref="ToolException"/> if they fail.
+/// Moves a database to another cluster: freeze its writes, copy and compare, commit, activate, delete (docs/design/feed-outbox-moves.md).
+/// It keeps no state of its own. Whatever an earlier run has left is undone if the source has not committed it, and completed otherwise.
+/// The methods return the source's state, and throw a <see cref="NodeFailure"/> or <see cref="ToolException"/> if they fail.
 /// </summary>
 /// <param name="source">The cluster that has the database.</param>
 /// <param name="to">How to reach the target.</param>
@@ -62,7 +62,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
             : !here.Exists
                 ? $"The move of \"{Name}\" is complete, and this cluster no longer has its file; use --forget, and restore a backup"
             : await IsAtTargetAsync(here, cancellation)
-                ? $"The target still has \"{Name}\", or has moved it to another cluster; finish the move as docs/tools.md describes"
+                ? $"The target still has \"{Name}\", or has moved it to another cluster; finish the move as docs/tenants.md describes"
             : !isConfirmed
                 ? $"If the cluster at {here.Address} ever serves \"{Name}\" again, both clusters will accept writes. Writes that it has "
                     + "already accepted are missing here. If its copy is permanently lost, add --force"
@@ -209,7 +209,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
                 + (here.Exists, there.Exists) switch
                 {
                     (true, false) => " If the target was lost or started empty, no cluster serves the database; use --take-back.",
-                    (true, true) => " That cluster has a database of this name; if it is the recovered target, see docs/tools.md.",
+                    (true, true) => " That cluster has a database of this name; if it is the recovered target, see docs/tenants.md.",
                     _ => "",
                 },
             ExitCode.Failure

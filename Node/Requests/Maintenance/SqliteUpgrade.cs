@@ -14,7 +14,7 @@ namespace DistDb.Node.Requests.Maintenance;
 
 /// <summary>
 /// Changes the cluster to a newer SQLite once all members have it. Until then, upgraded nodes execute the log with the one that the cluster
-/// uses (docs/adr/0024).
+/// uses (docs/design/upgrades.md).
 /// </summary>
 /// <param name="mayBeAtPeer">Returns whether another node may have a good file of a database.</param>
 internal sealed partial class SqliteUpgrade(
@@ -127,7 +127,7 @@ internal sealed partial class SqliteUpgrade(
         EventId = 463,
         Level = LogLevel.Error,
         Message = "Rows that were written just before the change to SQLite {Version} violate a constraint. {Violation} "
-            + "Statements that use them can fail; see \"Upgrades and imports\" in docs/sqlite.md."
+            + "Statements that use them can fail; see \"Upgrades and imports\" in docs/sql.md."
     )]
     private partial void LogViolation(string version, string violation);
 

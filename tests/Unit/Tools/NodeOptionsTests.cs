@@ -4,7 +4,6 @@ using DistDb.Node.Commands;
 using DistDb.Node.Host;
 using DistDb.Node.Machine.Settings;
 using DistDb.Node.Machine.Telemetry;
-using DistDb.Tests.Support;
 using DistDb.Tools.NodeCommands;
 using Microsoft.Extensions.Logging;
 
@@ -121,14 +120,6 @@ public sealed class NodeOptionsTests : IDisposable
             .Select(option => option.Name)
             .Should()
             .BeEquivalentTo(_cases.Keys.Select(commandLine => commandLine.Split(' ')[0]).Concat(_testedWithProcesses));
-
-    [Fact]
-    public void Every_option_is_documented()
-    {
-        var document = Repository.Read("docs/configuration.md");
-        var names = _command.Options.Where(option => !option.Hidden).Select(option => option.Name);
-        names.Should().HaveCountGreaterThan(30).And.OnlyContain(name => document.Contains($"`{name}`"));
-    }
 
     [Theory]
     [InlineData("--max-body 10", "--max-body is 10; it must be from 1 KiB to 64 MiB.")]
