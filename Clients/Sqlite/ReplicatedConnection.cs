@@ -42,8 +42,8 @@ internal sealed class ReplicatedConnection
     private bool? _hasData;
 
     // Whether the application's last statement that has succeeded is a BEGIN, and no open reader has seen anything for that transaction.
-    private long _directRows;
     private bool _hasJustBegun;
+    private long _directRows;
     private CancellationTokenSource _interruption = new();
     private volatile Tuple<int, string>? _error;
 

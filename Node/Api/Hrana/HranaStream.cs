@@ -697,7 +697,7 @@ internal sealed class HranaStream : IDisposable
         HranaRequest request
     )
     {
-        switch (await _backend.QueryAsync(Database.Value, statement, _database.AsOf, request))
+        switch (WriteSyntax.IsDefinition(shape) ? null : await _backend.QueryAsync(Database.Value, statement, _database.AsOf, request))
         {
             case QueryResult.Done { Rows: var rows }:
                 return (new(0, 0, rows), null);

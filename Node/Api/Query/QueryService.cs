@@ -72,7 +72,11 @@ internal sealed class QueryService(
 
         // Only SQLite can tell whether the statement is a write. Then its role is checked on the leader, or below.
         access.Require(request.Database);
-        return request.IsQuery
+        var isDefinition =
+            request is { Command: CommandKind.Run, RowsMax: null, Statements: [var only] }
+            && WriteSyntax.IsDefinition(new(only.Sql))
+            && schema.IsOpenTo(access.Client);
+        return request.IsQuery && !isDefinition
             ? QueryAsync(request, access, memory, cancellation)
             : writes.WriteAsync(request, access, memory, cancellation);
     }

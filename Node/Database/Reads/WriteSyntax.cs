@@ -22,6 +22,12 @@ internal static class WriteSyntax
         };
 
     /// <summary>
+    /// Whether the statement creates, changes or drops an object. It should not be compiled on a reader just to find that out, because the
+    /// reader must then parse the whole schema again.
+    /// </summary>
+    public static bool IsDefinition(StatementShape statement) => statement.FirstWord is "CREATE" or "ALTER" or "DROP";
+
+    /// <summary>
     /// Whether a statement that has failed on a reader is a write that only the leader can judge. This node may not have applied a
     /// <c>CREATE TABLE</c> or <c>CREATE DATABASE</c> yet that was already acknowledged.
     /// </summary>

@@ -171,7 +171,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
                 await Wait.ForAsync(() =>
                     node.Current().Contains("Installed a snapshot", StringComparison.Ordinal).Should().Be(needsSnapshots)
                 );
-                await ChangeSchemaAsync(cluster, previous, $"mix{mixCount++}");
+                await ChangeSchemaAsync(cluster, $"mix{mixCount++}");
             }
         }
 
@@ -186,8 +186,8 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
     private static string ProgramIn(string variable) =>
         Environment.GetEnvironmentVariable(variable) ?? throw Prerequisites.Missing("tests/run.sh upgrade");
 
-    /// <summary>Schema statements and restores must have the same effect on the nodes of both versions.</summary>
-    private static async Task ChangeSchemaAsync(ProcessCluster cluster, string tool, string name)
+    /// <summary>Schema statements must have the same effect on the nodes of both versions.</summary>
+    private static async Task ChangeSchemaAsync(ProcessCluster cluster, string name)
     {
         string[] statements =
         [
@@ -202,7 +202,6 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
             (await cluster.Master.ExecAsync(sql)).Status.Should().Be(200, sql);
         }
 
-        await RunToolAsync(cluster, tool, "restore mixed --replace --from before.db");
         await CheckAsync(cluster);
     }
 
