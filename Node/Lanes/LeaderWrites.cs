@@ -26,7 +26,7 @@ internal sealed partial class LeaderWrites(
     ILogger logger
 )
 {
-    /// <summary>A new leader would have to execute a running write again, so no election is started for speed while one is this old.</summary>
+    /// <summary>A new leader would execute a running write again, so leadership stays while a write is this old.</summary>
     private const long RepeatableMs = 1000;
 
     private readonly WriteOrigins _origins = new(time);

@@ -1,6 +1,5 @@
 using DistDb.Data.Core;
 using DistDb.Node.Lanes.Transactions;
-using DistDb.Tests.Support;
 using static DistDb.Tests.Scenarios.LeadershipWindowTests;
 using static DistDb.Tests.Scenarios.LockContentionTests;
 

@@ -47,8 +47,8 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     public bool IsChangedByWrite => _isAlteredByWrite || _isExtendedByWrite || IsTainted;
 
     /// <summary>
-    /// Whether the schema can be kept after a <see cref="SchemaAddition"/>. Reading it again also closes the virtual tables, which the log's
-    /// effects depend on if those have unfinished work or know other tables. Temporary objects can hide names.
+    /// Whether the schema can be kept after a <see cref="SchemaAddition"/>. Reading it again also closes the virtual tables, which affects
+    /// later writes if those tables have unfinished work or know other tables. Temporary objects can hide names.
     /// </summary>
     public bool MayBeKept =>
         !connection.HasUsedTemporaryTables && !HasWrittenVirtualTables && !_hasWrittenContentless && VirtualTables.AreSelfContained;
@@ -261,7 +261,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
         OnClosed();
     }
 
-    /// <summary>Discards the state that a rollback does not restore. If only virtual tables have changed, the schema is still right.</summary>
+    /// <summary>Discards the state that a rollback does not restore. The schema stays if only virtual tables have changed.</summary>
     private void OnRolledBack()
     {
         if (IsChangedByEntry || IsChangedByWrite || connection.InTransaction)

@@ -72,7 +72,8 @@ internal sealed class ChangedTable
         // If the primary key is not the rowid, it has an index. The type is not enough: INTEGER PRIMARY KEY DESC is not the rowid.
         using var keys = connection.CreateInternal(
             """
-            SELECT NOT EXISTS (SELECT 1 FROM temp.pragma_index_info(?1)), EXISTS (SELECT 1 FROM temp.pragma_index_list(?1) WHERE origin = 'pk')
+            SELECT NOT EXISTS (SELECT 1 FROM temp.pragma_index_info(?1)),
+                EXISTS (SELECT 1 FROM temp.pragma_index_list(?1) WHERE origin = 'pk')
             """
         );
         return tables.ConvertAll(t => ChangedTableCache.Get(connection.Library, t.Name, t.Sql, () => Load(t.Name, t.Sql, columns, keys)));

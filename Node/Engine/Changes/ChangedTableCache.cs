@@ -3,8 +3,8 @@ using System.Collections.Concurrent;
 namespace DistDb.Node.Engine.Changes;
 
 /// <summary>
-/// Keeps the definitions of tables by their SQL. Loading them takes longer than all the rest of a schema statement, or of a database's first
-/// write, and tenants usually have the same ones. When the cache is full, it is cleared. Thread safe.
+/// Keeps the definitions of tables by their SQL. Loading them takes longer than all the rest of a schema statement, or of a database's
+/// first write, and tenants usually have the same ones. When the cache is full, it is cleared. Thread safe.
 /// </summary>
 internal static class ChangedTableCache
 {

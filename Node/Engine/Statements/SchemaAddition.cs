@@ -23,7 +23,7 @@ internal readonly record struct SchemaAddition(long After)
             name = 'sqlite_sequence' OR name COLLATE NOCASE IN temp.pragma_module_list OR (type = 'index' AND sql LIKE '%UNIQUE%,%'))
         """;
 
-    /// <summary>SQLite applies statistics only when it reads the whole schema. A renamed table leaves them behind under its old name.</summary>
+    /// <summary>SQLite applies statistics only when it reads the whole schema. After a rename, they keep the old name.</summary>
     private const string FindAnalyzed = """
         SELECT 1 FROM main.sqlite_master AS new CROSS JOIN main.sqlite_stat1
         WHERE new.rowid > ?1 AND type <> 'trigger' AND (tbl = tbl_name COLLATE NOCASE OR idx = name COLLATE NOCASE)
@@ -47,7 +47,7 @@ internal readonly record struct SchemaAddition(long After)
             : null;
     }
 
-    /// <summary>Whether SQLite must read the schema again, so that this connection plans statements like one that is opened later.</summary>
+    /// <summary>Whether SQLite must read the schema again, so that this connection plans statements like a new one.</summary>
     /// <exception cref="StorageFailedException">The schema cannot be read.</exception>
     public bool NeedsReload(Connection connection) =>
         HasRow(connection, FindDependent) || (StoredTables.HasStatistics(connection) && HasRow(connection, FindAnalyzed));

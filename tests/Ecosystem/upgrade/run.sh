@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Upgrades a cluster under load from the previous release to this version: one node at a time, and with a stop of all nodes. It also upgrades
-# this version to a copy of it that claims the next protocol version and log format.
+# Upgrades a cluster under load from the previous release to this version: one node at a time, and with a stop of all nodes. It also
+# upgrades this version to a copy of it that claims the next protocol version and log format.
 # Usage: tests/run.sh upgrade [REVISION]
 #   REVISION  the previous release; default: the newest in tests/Fixtures/release-*.commit that has an older protocol
 set -euo pipefail

@@ -4,6 +4,7 @@ namespace DistDb.Tests.Support.Sql;
 /// Random statements whose results could depend on what a connection has seen before: joins without an order, statistics, views, triggers,
 /// virtual tables and odd schemas. They use few names, so most are valid. All tables and views have the columns <c>a</c> and <c>b</c>.
 /// </summary>
+/// <param name="random">Makes all choices.</param>
 /// <param name="isGrowing">Whether to prefer the statements after which the writer keeps its copy of the schema.</param>
 internal sealed class RandomSql(Random random, bool isGrowing = false)
 {
