@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Text;
 using System.Net.Security;
 using System.Net.Sockets;
@@ -19,8 +20,13 @@ internal sealed class LoadConnection(Uri node, CertificateTrust? trust = null) :
     private byte[] _buffer = new byte[4096];
     private int _filled;
 
-    /// <summary>Headers and body of the last response.</summary>
-    public string LastAnswer => Encoding.UTF8.GetString(_buffer, 0, _filled);
+    /// <summary>The body of the last response.</summary>
+    public string ReadBody()
+    {
+        var body = new ArrayBufferWriter<byte>();
+        _ = IsComplete(_buffer.AsSpan(0, _filled), body);
+        return Encoding.UTF8.GetString(body.WrittenSpan);
+    }
 
     /// <summary>Builds the bytes of an HTTP request.</summary>
     public static byte[] Request(string method, string path, ReadOnlySpan<byte> body, string? token = null)
@@ -71,7 +77,7 @@ internal sealed class LoadConnection(Uri node, CertificateTrust? trust = null) :
             }
 
             _filled += received;
-        } while (!IsComplete(_buffer.AsSpan(0, _filled)));
+        } while (!IsComplete(_buffer.AsSpan(0, _filled), content: null));
 
         // "HTTP/1.1 200 OK"
         return Utf8Parser.TryParse(_buffer.AsSpan(9, 3), out int status, out _)
@@ -85,7 +91,8 @@ internal sealed class LoadConnection(Uri node, CertificateTrust? trust = null) :
         _socket.Dispose();
     }
 
-    private static bool IsComplete(ReadOnlySpan<byte> answer)
+    /// <param name="content">Receives the body without the sizes of its chunks.</param>
+    private static bool IsComplete(ReadOnlySpan<byte> answer, ArrayBufferWriter<byte>? content)
     {
         var headEnd = answer.IndexOf("\r\n\r\n"u8);
         if (headEnd < 0)
@@ -98,13 +105,14 @@ internal sealed class LoadConnection(Uri node, CertificateTrust? trust = null) :
         var at = head.IndexOf("\r\nContent-Length: "u8);
         if (at >= 0)
         {
+            content?.Write(body);
             return Utf8Parser.TryParse(head[(at + 18)..], out int length, out _) && body.Length >= length;
         }
 
-        return head.IndexOf("\r\nTransfer-Encoding: chunked"u8) < 0 || EndsWithLastChunk(body);
+        return head.IndexOf("\r\nTransfer-Encoding: chunked"u8) < 0 || EndsWithLastChunk(body, content);
     }
 
-    private static bool EndsWithLastChunk(ReadOnlySpan<byte> body)
+    private static bool EndsWithLastChunk(ReadOnlySpan<byte> body, ArrayBufferWriter<byte>? content)
     {
         // Each chunk: its length in hexadecimal, CR LF, that many bytes, CR LF. The last one is empty.
         while (Utf8Parser.TryParse(body, out int length, out var digits, 'x'))
@@ -120,6 +128,7 @@ internal sealed class LoadConnection(Uri node, CertificateTrust? trust = null) :
                 return true;
             }
 
+            content?.Write(body.Slice(digits + 2, length));
             body = body[next..];
         }
 

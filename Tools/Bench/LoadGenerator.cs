@@ -133,7 +133,7 @@ internal sealed class LoadGenerator(
                     var status = await connection.SendAsync(request.Bytes, cancellation);
                     if (status != 200)
                     {
-                        var problem = ProblemOf(connection.LastAnswer);
+                        var problem = connection.ReadBody();
                         log.Fail(CodeOf(problem, status), problem);
                         if (status >= 500)
                         {
@@ -175,14 +175,6 @@ internal sealed class LoadGenerator(
                 log.BreakAfter(Timeout);
             }
         }
-    }
-
-    /// <summary>Extracts the JSON object from a body. The body may be chunked, but a problem fits into one chunk.</summary>
-    private static string ProblemOf(string answer)
-    {
-        var body = answer.Split("\r\n\r\n", 2)[^1];
-        var (start, end) = (body.IndexOf('{', StringComparison.Ordinal), body.LastIndexOf('}'));
-        return start >= 0 && end > start ? body[start..(end + 1)] : body;
     }
 
     private static string CodeOf(string problem, int status)

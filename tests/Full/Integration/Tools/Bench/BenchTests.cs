@@ -1,3 +1,6 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
 using System.Text.Json;
 using DistDb.Node.Machine.Telemetry;
 using DistDb.Tests.Support;
@@ -89,6 +92,33 @@ public sealed class BenchTests
         cluster.Nodes[1].Requests.Count.Should().BeGreaterThanOrEqualTo(10);
         result.Errors.Keys.Should().Contain("unreachable");
         result.All.Count.Should().BeGreaterThan(0);
+    }
+
+    [Theory]
+    [InlineData("Transfer-Encoding: chunked\r\n\r\n6\r\n{\"code\r\nf\r\n\":\"overloaded\"}\r\n0\r\n\r\n")]
+    [InlineData("Transfer-Encoding: chunked\r\n\r\n15\r\n{\"code\":\"overloaded\"}\r\n0\r\n\r\n")]
+    [InlineData("Content-Length: 21\r\n\r\n{\"code\":\"overloaded\"}")]
+    public async Task An_error_is_counted_by_its_code_however_the_server_divides_the_body(string rest)
+    {
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        var request = LoadConnection.Request("GET", "/status", []);
+        var generator = new LoadGenerator([new($"http://{listener.LocalEndpoint}")], [], 1, 1, _ => () => new(0, request));
+        using var stop = new CancellationTokenSource(TimeSpan.FromSeconds(60));
+
+        var running = generator.RunAsync(TimeSpan.Zero, TimeSpan.FromSeconds(60), stop.Token);
+        using var client = await listener.AcceptTcpClientAsync(stop.Token);
+        await client.GetStream().ReadExactlyAsync(new byte[request.Length], stop.Token);
+        await client.GetStream().WriteAsync(Encoding.ASCII.GetBytes("HTTP/1.1 503 Service Unavailable\r\n" + rest), stop.Token);
+
+        // The client sends its next request after it has counted the error.
+        await client.GetStream().ReadExactlyAsync(new byte[request.Length], stop.Token);
+        await stop.CancelAsync();
+        client.Close();
+        var result = await running;
+
+        result.Errors.Should().Contain("overloaded", 1);
+        result.FirstFailure.Should().Be("""{"code":"overloaded"}""");
     }
 
     [Fact]
