@@ -114,6 +114,6 @@ internal static class StagedFile
         var bytes = GC.AllocateUninitializedArray<byte>(size);
         return ZstandardDecoder.TryDecompress(stored, bytes, out var count) && count == size
             ? bytes
-            : throw new StorageFailedException($"A piece of the uploaded file in {database} is damaged.", SqliteErrors.Corrupt);
+            : throw DatabaseFile.Damaged(database, "a piece of the uploaded file in it cannot be decompressed");
     }
 }

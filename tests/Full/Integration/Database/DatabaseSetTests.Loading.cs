@@ -202,6 +202,17 @@ public sealed partial class DatabaseSetTests
     }
 
     [Fact]
+    public void A_piece_that_cannot_be_expanded_is_damage_of_its_staging_database()
+    {
+        var load = Stage("main", ThreeRows);
+
+        var write = () => Log(load.Staging, $"INSERT INTO {StagedFile.Table}(position, size, bytes) VALUES (1 << 20, 100, x'0102')");
+
+        var failure = write.Should().Throw<StorageFailedException>().Which;
+        (failure.IsDamage, failure.Path).Should().Be((true, PathOf(load.Staging)));
+    }
+
+    [Fact]
     public void Deleted_draft_is_assembled_again_by_the_load()
     {
         var load = Stage("main", ThreeRows);
