@@ -101,6 +101,7 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable, IDisposable
     /// <inheritdoc/>
     /// <exception cref="ArgumentException">An option is invalid.</exception>
     /// <exception cref="IOException">Another process runs the node.</exception>
+    /// <exception cref="InvalidOperationException">The application has used SQLite before <c>AddDistDb</c>.</exception>
     public Task StartAsync(CancellationToken cancellationToken) => Blocking.Wait(_start.Value, cancellationToken);
 
     /// <inheritdoc/>
@@ -259,6 +260,15 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable, IDisposable
     {
         SqliteLibrary.Initialize();
         var options = _options.Value;
+        if (!options.Temporary && !SqliteLibrary.Bundled.LimitsStatements)
+        {
+            // The tests of an application use SQLite in any order, and their nodes have no data to lose.
+            throw new InvalidOperationException(
+                "The application has used SQLite before AddDistDb, so the node could neither protect its file locks nor limit the memory "
+                    + "of statements. Nothing was changed; call AddDistDb first, for example before you open a log that uses SQLite."
+            );
+        }
+
         _temporary = options.Temporary ? new() : null;
         var settings = SettingsFactory.Create(_temporary is null ? options : options.ForTemporaryNode(_temporary.Path));
         var logger = _loggers.CreateLogger<DistDbNode>();

@@ -237,8 +237,8 @@ internal static partial class StartupBanner
     [LoggerMessage(
         EventId = 115,
         Level = LogLevel.Warning,
-        Message = "Call AddDistDb before any use of SQLite. Because SQLite was used first, statements have no memory or stack limits, and "
-            + "file locks can be lost."
+        Message = "Call AddDistDb before any use of SQLite. Because SQLite was used first, the statements of this temporary node "
+            + "have no memory or stack limits."
     )]
     private static partial void LogUnlimited(ILogger logger);
 }

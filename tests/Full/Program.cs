@@ -4,6 +4,7 @@ using DistDb.Tests.Harness.Overload;
 using DistDb.Tests.Harness.Soak;
 using DistDb.Tests.Integration.Database;
 using DistDb.Tests.System.Data;
+using DistDb.Tests.System.Hosting;
 using DistDb.Tests.System.Sqlite;
 using Xunit.Runner.InProc.SystemConsole;
 
@@ -24,6 +25,7 @@ internal static class Program
             ["blocked-pool", .. var rest] => BlockedApplication.Run(rest),
             ["application", .. var rest] => UnchangedApplication.Run(rest),
             ["local-time"] => LocalTimeTests.PrintHours(),
+            ["sqlite-first", var kind] => EmbeddedStartTests.StartAfterSqliteAsync(kind == "temporary").GetAwaiter().GetResult(),
             ["concurrent", var writes, var reads] => ConcurrentProgram.Run(writes, reads),
             ["simulate", "raft", .. var rest] => RaftSimulator.SimulateCommand.Run(rest),
             ["simulate", .. var rest] => Simulator.SimulateCommand.Run(rest),

@@ -6,7 +6,7 @@ using System.Text;
 namespace DistDb.Tests.Support;
 
 /// <summary>
-/// A process of the executable, with its output. Disposing kills it; if the test process ends without disposing, it is killed as well.
+/// A process of the executable, with its output. Disposing kills it and its children; if the test process ends without disposing, it is killed as well.
 /// </summary>
 internal sealed class DistDbProcess : IDisposable
 {
@@ -21,7 +21,7 @@ internal sealed class DistDbProcess : IDisposable
         {
             foreach (var process in _running.Values)
             {
-                process.Kill();
+                process.Kill(entireProcessTree: true);
             }
         };
 
@@ -176,7 +176,9 @@ internal sealed class DistDbProcess : IDisposable
     {
         if (!_process.HasExited)
         {
-            Kill();
+            // A script's children would keep running, and would keep its output open.
+            _process.Kill(entireProcessTree: true);
+            _process.WaitForExit();
         }
 
         _running.TryRemove(_process.Id, out _);

@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Engine;
@@ -19,10 +18,7 @@ internal static unsafe class FaultVfs
     private static Sqlite3.Vfs* _original;
     private static IoMethods* _methods;
 
-    /// <summary>Called by the runtime when the test assembly is loaded.</summary>
-#pragma warning disable CA2255 // The tests are loaded as a library, but only by the test runner.
-    [ModuleInitializer]
-#pragma warning restore CA2255
+    /// <summary>Must be called once, when the test assembly is loaded.</summary>
     public static void Register()
     {
         DatabaseFile.LogFlushed += DiskFault.Synced;

@@ -14,7 +14,14 @@ internal static class TestEnvironment
     /// use, so otherwise results would depend on which test opens a database first.
     /// </summary>
     [ModuleInitializer]
-    public static void ConfigureSqlite() => _ = SqliteLibrary.Bundled;
+    public static void ConfigureSqlite()
+    {
+        if (Environment.GetCommandLineArgs() is not [_, "sqlite-first", ..])
+        {
+            _ = SqliteLibrary.Bundled;
+            FaultVfs.Register();
+        }
+    }
 
     /// <summary>Keeps the AWS SDK, here and in child processes, from asking a cloud's metadata service for a region or a role.</summary>
     [ModuleInitializer]

@@ -71,6 +71,34 @@ public sealed class EmbeddedStartTests : IDisposable
             .WithMessage("Another process already runs node 0*");
     }
 
+    [Theory]
+    [InlineData("lasting", "The application has used SQLite before AddDistDb, *Nothing was changed; call AddDistDb first*files: 0*")]
+    [InlineData("temporary", "started*")]
+    public async Task A_node_with_lasting_data_does_not_start_after_the_application_has_used_SQLite(string kind, string expected)
+    {
+        using var process = DistDbProcess.StartProgram(
+            _folder.PathOf(""),
+            new Dictionary<string, string>(),
+            Environment.ProcessPath!,
+            ["sqlite-first", kind]
+        );
+
+        (await process.WaitForExitAsync(TimeSpan.FromMinutes(1))).Should().Be(0, process.Errors);
+        process.Output.Should().Match(expected);
+    }
+
+    /// <summary>Runs in a process of its own, in which nothing has used SQLite yet.</summary>
+    internal static async Task<int> StartAfterSqliteAsync(bool isTemporary)
+    {
+        await using var own = new Microsoft.Data.Sqlite.SqliteConnection("Data Source=:memory:");
+        await own.OpenAsync();
+        using var folder = new ApplicationFolder();
+        using var app = folder.Build(options => options.Temporary = isTemporary);
+        var failure = await Record.ExceptionAsync(() => app.StartAsync());
+        Console.WriteLine($"{failure?.Message ?? "started"} files: {Directory.GetFileSystemEntries(folder.PathOf("")).Length}");
+        return 0;
+    }
+
     [Fact]
     public async Task A_container_that_is_disposed_synchronously_stops_its_node()
     {
