@@ -17,11 +17,11 @@ jobs:
     container: buildpack-deps:bookworm
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-dotnet@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-dotnet@v6
         with:
           dotnet-version: 11.0.x
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
       - run: |
@@ -30,7 +30,7 @@ jobs:
       - name: Check that the tag matches the version
         run: test "$GITHUB_REF_NAME" = "v$(dotnet msbuild DistDb.csproj -getProperty:Version)"
       - run: packaging/build.sh
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: packages
           path: artifacts/packages
@@ -39,7 +39,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - name: Build the container image, and save it for "docker load"
         run: |
           version=${GITHUB_REF_NAME#v}
@@ -47,7 +47,7 @@ jobs:
           docker run --rm "distdb:$version" --version
           docker save -o "distdb-$version-image-linux-x64.tar" "distdb:$version"
           gzip "distdb-$version-image-linux-x64.tar"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: image
           path: distdb-*.tar.gz
@@ -58,7 +58,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           merge-multiple: true
       - name: Add the image to the checksums
