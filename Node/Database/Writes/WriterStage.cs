@@ -1,8 +1,8 @@
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// Describes what the open SQLite transaction of a <see cref="DatabaseWriter"/> contains. docs/architecture.md lists the allowed
-/// transitions.
+/// Describes what the open SQLite transaction of a <see cref="DatabaseWriter"/> contains. <see cref="WriterStageMachine.Move"/> lists
+/// the allowed transitions.
 /// </summary>
 internal enum WriterStage
 {
