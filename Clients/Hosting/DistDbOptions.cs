@@ -129,7 +129,7 @@ public sealed class DistDbOptions
     /// <summary>The number of scheduled backups to keep; older ones are deleted. Default: 24.</summary>
     public int BackupKeep { get; set; } = BackupScheduleOptions.DefaultKeptCount;
 
-    /// <summary>The age at which scheduled backups are deleted, except the newest. Default: no limit.</summary>
+    /// <summary>The age at which scheduled backups are deleted, except the newest two. Default: no limit.</summary>
     public TimeSpan? BackupKeepAge { get; set; }
 
     /// <summary>The file with the key that encrypts scheduled backups and the archive, and decrypts them. Default: none.</summary>

@@ -22,7 +22,7 @@ internal sealed record BackupScheduleOptions(string Target, TimeSpan Interval, i
     /// <summary>The valid values of <see cref="KeptAge"/>.</summary>
     public static SettingValues<TimeSpan> KeptAges { get; } = SettingValues.Duration(TimeSpan.FromMinutes(1), TimeSpan.FromDays(36500));
 
-    /// <summary>The age at which backups are deleted, except the newest; null for no limit. Default null.</summary>
+    /// <summary>The age at which backups are deleted, except the newest two; null for no limit. Default null.</summary>
     public TimeSpan? KeptAge { get; init; }
 
     /// <summary>

@@ -31,7 +31,7 @@ internal sealed class BackupOptionGroup
     private readonly Option<string> _backupKeepAge = SettingOption.Create(
         "--backup-keep-age",
         "",
-        "Maximum age of scheduled backups, such as 30d; older ones are deleted, except the newest. Default: no limit."
+        "Maximum age of scheduled backups, such as 30d; older ones are deleted, except the newest two. Default: no limit."
     );
 
     private readonly Option<string> _archiveFolder = SettingOption.Create(
