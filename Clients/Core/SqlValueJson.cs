@@ -9,8 +9,8 @@ namespace DistDb.Data.Core;
 /// </summary>
 internal static class SqlValueJson
 {
-    // The longest double has 24 characters, and ".0" needs two more.
-    private const int RealCharsMax = 32;
+    /// <summary>The longest double has 24 characters, and ".0" needs two more.</summary>
+    public const int RealCharsMax = 32;
 
     public static void Write(Utf8JsonWriter json, SqlValue value)
     {
@@ -55,7 +55,8 @@ internal static class SqlValueJson
     /// </summary>
     public static string RealText(double value) => new(FormatReal(value, stackalloc char[RealCharsMax]));
 
-    private static ReadOnlySpan<char> FormatReal(double value, Span<char> text)
+    /// <summary>Like <see cref="RealText"/>, with a buffer of <see cref="RealCharsMax"/> characters instead of a new string.</summary>
+    public static ReadOnlySpan<char> FormatReal(double value, Span<char> text)
     {
         if (double.IsInfinity(value))
         {

@@ -18,14 +18,17 @@ internal sealed class CsvDifferences(DistDbDataReader reader)
 
     private bool _hasEmptyRow;
 
-    /// <summary>Includes a row.</summary>
-    /// <param name="fields">The <see cref="CsvRowsWriter.FieldOf"/> each value.</param>
-    public void Add(SqlValue[] row, string?[] fields)
+    /// <summary>Includes a value of a row.</summary>
+    /// <param name="field">Its <see cref="CsvRowsWriter.FieldOf"/>.</param>
+    public void Add(SqlValue[] row, int column, ReadOnlySpan<char> field)
     {
-        _hasEmptyRow |= Array.TrueForAll(row, value => value.Kind == SqlValueKind.Null);
-        for (var i = 0; i < row.Length; i++)
+        if (row[column].Kind != SqlValueKind.Null)
         {
-            _columns[i].Add(row[i], fields[i]);
+            _columns[column].Add(row[column].Kind, field);
+        }
+        else if (column == 0)
+        {
+            _hasEmptyRow |= Array.TrueForAll(row, value => value.Kind == SqlValueKind.Null);
         }
     }
 
@@ -64,12 +67,12 @@ internal sealed class CsvDifferences(DistDbDataReader reader)
         private bool _hasText;
         private bool _hasNumber;
 
-        public void Add(SqlValue value, string? field)
+        public void Add(SqlValueKind kind, ReadOnlySpan<char> field)
         {
-            _hasBlob |= value.Kind == SqlValueKind.Blob;
-            _hasText |= value.Kind == SqlValueKind.Text;
-            _hasNumber |= value.Kind is SqlValueKind.Integer or SqlValueKind.Real;
-            if (!_hasBlob && !_values.IsSettled && field is not null)
+            _hasBlob |= kind == SqlValueKind.Blob;
+            _hasText |= kind == SqlValueKind.Text;
+            _hasNumber |= kind is SqlValueKind.Integer or SqlValueKind.Real;
+            if (!_hasBlob && !_values.IsSettled)
             {
                 _values.Add(field, line: 1);
             }

@@ -1,3 +1,4 @@
+using System.Text;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Query;
 
@@ -6,40 +7,41 @@ namespace DistDb.Tools.Shell;
 /// <summary>Prints rows as CSV in the nodes' format, or as a list, which has the same fields without quotes.</summary>
 internal sealed class CsvPrinter(ShellOutput output) : RowsPrinter(output.Writer)
 {
-    private string?[] _fields = [];
+    private readonly StringBuilder _line = new();
 
-    /// <summary>Also receives the rows, with the fields that were made of them; null if nothing does.</summary>
+    /// <summary>Also receives the rows; null if nothing does.</summary>
     public CsvDifferences? Differences { get; set; }
 
     public override void Begin(IReadOnlyList<string> columns)
     {
-        _fields = [.. columns];
         if (output.HasHeaders)
         {
-            PrintFields();
+            Print([.. columns.Select(SqlValue.From)], differences: null);
         }
     }
 
-    protected override void Take(SqlValue[] row)
+    protected override void Take(SqlValue[] row) => Print(row, Differences);
+
+    private void Print(SqlValue[] row, CsvDifferences? differences)
     {
+        Span<char> buffer = stackalloc char[SqlValueJson.RealCharsMax];
+        var separator = output.ColumnSeparator;
         for (var i = 0; i < row.Length; i++)
         {
-            _fields[i] = CsvRowsWriter.FieldOf(row[i]);
+            var field = CsvRowsWriter.FieldOf(row[i], buffer);
+            differences?.Add(row, i, field);
+            if (output.Mode == OutputMode.Csv)
+            {
+                field = CsvRowsWriter.Quote(row[i], field);
+                field =
+                    separator != "," && field is not ['"', ..] && field.Contains(separator, StringComparison.Ordinal)
+                        ? $"\"{field}\""
+                        : field;
+            }
+
+            _line.Append(field).Append(i < row.Length - 1 ? separator : output.RowSeparator);
         }
 
-        Differences?.Add(row, _fields);
-        PrintFields();
-    }
-
-    private void PrintFields()
-    {
-        for (var i = 0; output.Mode == OutputMode.Csv && i < _fields.Length; i++)
-        {
-            var field = CsvRowsWriter.Quote(_fields[i]);
-            var hasSeparator = output.ColumnSeparator != "," && field.Contains(output.ColumnSeparator, StringComparison.Ordinal);
-            _fields[i] = hasSeparator && field is not ['"', ..] ? $"\"{field}\"" : field;
-        }
-
-        output.Write(string.Join(output.ColumnSeparator, _fields) + output.RowSeparator);
+        output.Take(_line);
     }
 }

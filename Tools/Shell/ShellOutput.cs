@@ -1,3 +1,4 @@
+using System.Text;
 using DistDb.Node.Api.Query;
 using Spectre.Console;
 
@@ -64,6 +65,21 @@ internal sealed class ShellOutput(TextWriter standard)
         }
 
         Writer.Write(IsTerminal ? ToolConsole.PrintableLines(text) : text);
+    }
+
+    /// <summary>Prints a builder's text like <see cref="Write"/>, and clears the builder. For a file, no string is created.</summary>
+    public void Take(StringBuilder text)
+    {
+        if (IsTerminal || Mode == OutputMode.Xlsx)
+        {
+            Write(text.ToString());
+        }
+        else
+        {
+            Writer.Write(text);
+        }
+
+        text.Clear();
     }
 
     /// <inheritdoc cref="Write"/>

@@ -304,8 +304,7 @@ internal sealed class SqlDump(ShellSession session, string[] patterns)
     {
         if (_insert.Length > 0)
         {
-            WriteLine(_insert.Append(';').ToString());
-            _insert.Clear();
+            session.Output.Take(_insert.Append(";\n"));
         }
     }
 

@@ -138,6 +138,14 @@ internal sealed class CsvValues(CsvOptions options)
     /// <summary>Includes a field that is not NULL.</summary>
     public void Add(ReadOnlySpan<char> field, long line)
     {
+        // Most fields are plain integers. Once a column is neither dates nor base64, only their count matters.
+        if (!MayBeDate && !_isAllBase64 && field is { Length: < 19 } and [not '0', ..] && !field.ContainsAnyExceptInRange('0', '9'))
+        {
+            (HasValue, IsTrueOrFalse) = (true, false);
+            HasNumber |= WithPoint.AddInteger() | WithComma.AddInteger();
+            return;
+        }
+
         var text = field.Trim();
         _isAllBase64 = _isAllBase64 && Base64.IsValid(field) && !field.ContainsAny(" \t\r\n");
         if (text.IsEmpty)
@@ -293,6 +301,13 @@ internal sealed class CsvValues(CsvOptions options)
             _code ??= number.IsCode ? new(line, text.ToString()) : null;
             _codeCount += number.IsCode ? 1 : 0;
             return true;
+        }
+
+        /// <summary>Adds an integer that is neither a code nor too large, and has no currency.</summary>
+        internal bool AddInteger()
+        {
+            (_lead, HasInteger) = IsOpen ? (_lead + 1, true) : (_lead, HasInteger);
+            return IsOpen;
         }
 
         private bool AddMisfit(ReadOnlySpan<char> text, long line)

@@ -88,7 +88,7 @@ internal sealed class ImportEndpoint(
             var fields = new string?[file.Columns.Count];
             for (var i = 0; i < fields.Length; i++)
             {
-                fields[i] = file.Columns[i].Target.IsGenerated ? null : CsvRowsWriter.FieldOf(reader.ReadValue());
+                fields[i] = file.Columns[i].Target.IsGenerated ? null : CsvRowsWriter.TextOf(reader.ReadValue());
             }
 
             preview.Add(fields);

@@ -192,7 +192,9 @@ internal static class HranaJson
         else
         {
             // JSON has no infinity. libSQL's server and Turso write null too.
-            var real = double.IsFinite(number.Real) ? SqlValueJson.RealText(number.Real) : "null";
+            var real = double.IsFinite(number.Real)
+                ? SqlValueJson.FormatReal(number.Real, stackalloc char[SqlValueJson.RealCharsMax])
+                : "null";
             _ = Utf8.TryWrite(text, $$"""{"type":"float","value":{{real}}}""", out length);
         }
 

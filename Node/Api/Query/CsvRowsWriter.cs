@@ -17,38 +17,41 @@ internal sealed class CsvRowsWriter(IBufferWriter<byte> output)
     private static readonly SearchValues<char> _quoted = SearchValues.Create(",\"\r\n\ufeff");
 
     /// <summary>The text of a value's field, without quotes; null for NULL.</summary>
-    public static string? FieldOf(SqlValue value) =>
+    public static string? TextOf(SqlValue value) =>
+        value.Kind == SqlValueKind.Null ? null : FieldOf(value, stackalloc char[SqlValueJson.RealCharsMax]).ToString();
+
+    /// <summary>The same without a new string, and empty for NULL.</summary>
+    /// <param name="buffer">Has <see cref="SqlValueJson.RealCharsMax"/> characters, and may hold the result.</param>
+    public static ReadOnlySpan<char> FieldOf(SqlValue value, Span<char> buffer) =>
         value.Kind switch
         {
-            SqlValueKind.Null => null,
-            SqlValueKind.Integer => value.Integer.ToString(CultureInfo.InvariantCulture),
-            SqlValueKind.Real => SqlValueJson.RealText(value.Real),
+            SqlValueKind.Null => "",
+            SqlValueKind.Integer when value.Integer.TryFormat(buffer, out var length, provider: CultureInfo.InvariantCulture) => buffer[
+                ..length
+            ],
+            SqlValueKind.Real => SqlValueJson.FormatReal(value.Real, buffer),
             SqlValueKind.Text => value.Text,
-            SqlValueKind.Blob => Convert.ToBase64String(value.Blob),
-            _ => throw new ArgumentOutOfRangeException(nameof(value), value.Kind, null),
+            _ => Convert.ToBase64String(value.Blob),
         };
 
     /// <summary>Returns the result of <see cref="FieldOf"/> as it stands in a file, with quotes if it needs them.</summary>
-    public static string Quote(string? field) =>
-        field switch
-        {
-            null => "",
-
-            // An import takes spaces around a name, or around a number, for padding.
-            [var first, ..] when !char.IsWhiteSpace(first) && !char.IsWhiteSpace(field[^1]) && !field.AsSpan().ContainsAny(_quoted) =>
-                field,
-            _ => $"\"{field.Replace("\"", "\"\"", StringComparison.Ordinal)}\"",
-        };
+    public static ReadOnlySpan<char> Quote(SqlValue value, ReadOnlySpan<char> field) =>
+        value.Kind is not (SqlValueKind.Text or SqlValueKind.Blob)
+        // An import takes spaces around a name, or around a number, for padding.
+        || (field is [var first, ..] && !char.IsWhiteSpace(first) && !char.IsWhiteSpace(field[^1]) && !field.ContainsAny(_quoted))
+            ? field
+            : $"\"{field.ToString().Replace("\"", "\"\"", StringComparison.Ordinal)}\"";
 
     /// <summary>Writes the line with the names of the columns.</summary>
     public void Begin(IReadOnlyList<string> columns) => Write([.. columns.Select(SqlValue.From)]);
 
     public void Write(SqlValue[] row)
     {
+        Span<char> buffer = stackalloc char[SqlValueJson.RealCharsMax];
         for (var i = 0; i < row.Length; i++)
         {
             output.Write(i > 0 ? ","u8 : []);
-            Encoding.UTF8.GetBytes(Quote(FieldOf(row[i])), output);
+            Encoding.UTF8.GetBytes(Quote(row[i], FieldOf(row[i], buffer)), output);
         }
 
         output.Write("\r\n"u8);

@@ -92,7 +92,7 @@ internal sealed partial class XlsxRowsWriter : IDisposable
         {
             { Kind: SqlValueKind.Integer, Integer: >= -IntegerMax and <= IntegerMax } => new(value.Integer, _integer),
             { Kind: SqlValueKind.Real, Real: var real } when real == 0 || double.IsNormal(real) => new(real, null),
-            _ => new(CsvRowsWriter.FieldOf(value) is { } text ? TextOf(text, column) : null, null),
+            _ => new(CsvRowsWriter.TextOf(value) is { } text ? TextOf(text, column) : null, null),
         };
 
     private string TextOf(string text, int column) =>

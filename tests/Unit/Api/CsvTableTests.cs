@@ -250,7 +250,7 @@ public sealed class CsvTableTests : IDisposable
         string.Join("; ", rows.Select(row => string.Join(", ", row.Select(Describe))));
 
     private static string Describe(SqlValue value) =>
-        value.Kind == SqlValueKind.Text ? $"'{value.Text}'" : CsvRowsWriter.FieldOf(value) ?? "NULL";
+        value.Kind == SqlValueKind.Text ? $"'{value.Text}'" : CsvRowsWriter.TextOf(value) ?? "NULL";
 
     private string Import(string? csv, string options = "", CsvTarget[]? table = null)
     {
