@@ -114,7 +114,8 @@ internal sealed class OwnMembership(
 
         if (IsJoining && raft.Leadership.Leader is null)
         {
-            return "this node is waiting for the other voters to add it, which requires a majority without this node; check their health.";
+            return "this node is waiting for the other voters to add it, which requires a majority without this node; check their health."
+                + (cluster.IsAdvertised ? "" : " If it replaces a member that had another address, start it with --advertise.");
         }
 
         NodeId[] missing = [.. directory.Peers.Where(p => !transport.StateOf(p).IsReachable)];

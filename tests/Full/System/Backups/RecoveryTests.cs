@@ -27,7 +27,9 @@ public sealed class RecoveryTests
             var write = await cluster[0].ExecAsync("CREATE TABLE t (a)");
             write.Detail.Should().Contain("node 1 has lost its log").And.Contain("cannot reach node 2");
             write.Detail.Should().NotContain("recover", "a missing node may return");
-            (await cluster[1].GetAsync("/health/ready")).Detail.Should().Contain("is waiting for the other voters to add it");
+            (await cluster[1].GetAsync("/health/ready"))
+                .Detail.Should()
+                .Match("*is waiting for the other voters to add it*another address, start it with --advertise*");
             (await RunAsync(cluster, "status", "--url", cluster[1].Address.ToString()))
                 .Output.Should()
                 .Contain("does not know the members");
