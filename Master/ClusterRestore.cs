@@ -140,7 +140,7 @@ internal sealed partial class ClusterRestore(
         {
             var empty = DatabaseFile.PathIn(folder, main);
             DatabaseFile.Delete(empty);
-            BackupFile.Write(empty + ".empty", empty, report.Point, local.Extensions, cancellationToken);
+            BackupFile.Write(empty + ".empty", empty, report.Point, local.Extensions, cancellation: cancellationToken);
             if (ImportedFile.Prepare(empty, foreignKeys: true, local.Extensions, [], cancellationToken) is { } refusal)
             {
                 return refusal.Detail;

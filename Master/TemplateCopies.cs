@@ -125,8 +125,7 @@ internal sealed class TemplateCopies(
 
             var path = DatabaseFile.PathIn(own, template);
             return
-                await runtime.Run(() => ImportedFile.PrepareTemplate(path, foreignKeys, databases.Extensions, inTime.Token), inTime.Token)
-                    is { } refusal
+                await runtime.Run(() => ImportedFile.PrepareTemplate(path, databases.Extensions, inTime.Token), inTime.Token) is { } refusal
                 ? new WriteResult.NotDone(refusal)
                 : await loader.LoadAsync(path, load with { ForeignKeys = foreignKeys }, command, inTime.Token, cancellationToken);
         }

@@ -74,7 +74,7 @@ internal sealed class DatabaseBackups(
         }
 
         UInt128 hash = 0;
-        snapshot.Copied = path => hash = HashOf(path);
+        snapshot.TemplateCopied = path => hash = HashOf(path);
         (var made, failure) = await WriteAsync(snapshot, name, folder, gaps: null, cancellationToken);
         failure ??= await sources.ConfirmAsync(name, version.Backup.Index, version.CopyIndex, hash, cancellationToken);
         return failure is null ? (made, null) : ([], failure);
@@ -235,8 +235,8 @@ internal sealed class DatabaseBackups(
 
         public long? UploadIndex { get; init; }
 
-        /// <summary>Called with the path of each database's copy, page by page, before it is turned into a backup; or null.</summary>
-        public Action<string>? Copied { get; set; }
+        /// <summary>For a template, receives the path of its copy, page by page, before that is turned into a backup; else null.</summary>
+        public Action<string>? TemplateCopied { get; set; }
 
         public void Skip(DatabaseVersion database) => content.Release(database.Name);
 
@@ -251,8 +251,8 @@ internal sealed class DatabaseBackups(
                 }
 
                 content.Copy(database.Name, CopyOf, cancellation);
-                Copied?.Invoke(CopyOf(database.Name));
-                BackupFile.Write(CopyOf(database.Name), path, database.Backup, extensions, cancellation);
+                TemplateCopied?.Invoke(CopyOf(database.Name));
+                BackupFile.Write(CopyOf(database.Name), path, database.Backup, extensions, compacts: TemplateCopied is null, cancellation);
                 return path;
             }
             catch (Exception e) when (PinnedDatabases.IsOfStorage(e))

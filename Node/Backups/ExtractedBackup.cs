@@ -126,7 +126,7 @@ internal sealed class ExtractedBackup
         {
             // The archive has its whole life.
             var path = DatabaseFile.PathIn(_folder, database.Name);
-            BackupFile.Write(path + ".empty", path, BackupList.Describe(Point, database), extensions, cancellationToken);
+            BackupFile.Write(path + ".empty", path, BackupList.Describe(Point, database), extensions, cancellation: cancellationToken);
         }
 
         PointInTimeReport report;

@@ -115,7 +115,7 @@ internal static class PointInTime
                     Origin = origin,
                 },
                 extensions,
-                cancellationToken
+                cancellation: cancellationToken
             );
         }
 
@@ -241,7 +241,7 @@ internal static class PointInTime
                     Origin = origin,
                 },
                 extensions,
-                cancellationToken
+                cancellation: cancellationToken
             );
             DurableFile.Flush(made);
             File.Move(made, outputPath);

@@ -26,12 +26,14 @@ internal static class BackupFile
     /// <param name="path">The file to create.</param>
     /// <param name="description">The description to store in it.</param>
     /// <param name="extensions">The extensions that the database may use; null for none.</param>
+    /// <param name="compacts">False if the backup is imported at once, which compacts it anyway.</param>
     /// <exception cref="StorageFailedException">A file could not be read or written.</exception>
     public static void Write(
         string copy,
         string path,
         BackupDescription description,
         SqliteExtensions? extensions = null,
+        bool compacts = true,
         CancellationToken cancellation = default
     )
     {
@@ -49,7 +51,11 @@ internal static class BackupFile
                 DatabaseFile.DropInternals(connection, isBackup: true);
                 Store(connection, description);
                 PlainSqlite.Run(connection, "COMMIT");
-                isCompacted = CompactCopy.TryWrite(connection, path, hasChecksums: false, mayKeepPages: true, cancellation);
+                isCompacted = compacts && CompactCopy.TryWrite(connection, path, hasChecksums: false, mayKeepPages: true, cancellation);
+                if (!compacts)
+                {
+                    CompactCopy.DropFreePages(connection);
+                }
             }
 
             if (!isCompacted)

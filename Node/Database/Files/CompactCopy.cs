@@ -64,13 +64,17 @@ internal static class CompactCopy
             // This is neither damage nor a disk failure, so fall back to the original file.
         }
 
-        // Free pages may contain deleted rows. Each step frees one page, and SqliteCommand could stop after the first step.
+        DropFreePages(connection);
+        return false;
+    }
+
+    /// <summary>Removes the free pages, which may contain deleted rows, from the file itself.</summary>
+    public static void DropFreePages(SqliteConnection connection) =>
+        // Each step frees one page, and SqliteCommand could stop after the first step.
         SqliteException.ThrowExceptionForRC(
             SQLitePCL.raw.sqlite3_exec(connection.Handle, "PRAGMA main.incremental_vacuum"),
             connection.Handle
         );
-        return false;
-    }
 
     private static void Compact(SqliteConnection connection, string path, bool hasChecksums, CancellationToken cancellation)
     {

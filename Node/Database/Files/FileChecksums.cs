@@ -40,23 +40,33 @@ internal static class FileChecksums
         using var file = File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite);
         var (buffer, disk) = (new byte[PagesAtOnce * PageChecksum.PageBytes], DiskAccount.Of(path));
         var wrongCount = 0L;
-        for (var offset = 0L; RandomAccess.Read(file, buffer, offset) / PageChecksum.PageBytes is > 0 and var pageCount; )
+        var (offset, unsyncedBytes) = (0L, 0L);
+        while (RandomAccess.Read(file, buffer, offset) / PageChecksum.PageBytes is > 0 and var pageCount)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            var byteCount = pageCount * PageChecksum.PageBytes;
+            var (byteCount, isChanged) = (pageCount * PageChecksum.PageBytes, false);
             for (var at = 0; at < byteCount; at += PageChecksum.PageBytes)
             {
                 var page = buffer.AsSpan(at, PageChecksum.PageBytes);
-                var number = PageChecksum.NumberAt(offset + at);
-                wrongCount += PageChecksum.IsPresentIn(page) && !PageChecksum.IsValid(page, number) ? 1 : 0;
-                PageChecksum.Store(page, number);
+                var (number, isPresent) = (PageChecksum.NumberAt(offset + at), PageChecksum.IsPresentIn(page));
+                if (!isPresent || !PageChecksum.IsValid(page, number))
+                {
+                    (wrongCount, isChanged) = (wrongCount + (isPresent ? 1 : 0), true);
+                    PageChecksum.Store(page, number);
+                }
             }
 
-            CountedFile.Write(disk, newBytes: 0, () => RandomAccess.Write(file, buffer.AsSpan(0, byteCount), offset));
+            if (isChanged)
+            {
+                CountedFile.Write(disk, newBytes: 0, () => RandomAccess.Write(file, buffer.AsSpan(0, byteCount), offset));
+                unsyncedBytes += byteCount;
+            }
+
             offset += byteCount;
-            if (disk != DiskAccount.None && offset % TemporaryFile.UnsyncedBytesMax == 0)
+            if (disk != DiskAccount.None && unsyncedBytes >= TemporaryFile.UnsyncedBytesMax)
             {
                 FileSync.Sync(file, path, onlyData: true);
+                unsyncedBytes = 0;
             }
         }
 

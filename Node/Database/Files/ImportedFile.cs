@@ -103,7 +103,7 @@ internal sealed class ImportedFile
     /// of each copy could read those words in its shadow tables.
     /// </summary>
     /// <inheritdoc cref="Prepare" path="/returns|/exception"/>
-    public static Failure? PrepareTemplate(string path, bool foreignKeys, SqliteExtensions extensions, CancellationToken cancellationToken)
+    public static Failure? PrepareTemplate(string path, SqliteExtensions extensions, CancellationToken cancellationToken)
     {
         const string FindVirtualTables = "SELECT name, sql FROM sqlite_master WHERE type = 'table' AND rootpage = 0";
         try
@@ -124,8 +124,8 @@ internal sealed class ImportedFile
                 : Refuse(FailureCode.BadRequest, $"A full-text index of the template cannot be merged: {e.Message.TrimEnd('.')}.");
         }
 
-        // The warnings are about the template's own content, which the copy keeps.
-        return Prepare(path, foreignKeys, extensions, warnings: [], cancellationToken);
+        // The warnings are about the template's own content, which the copy keeps. Foreign keys cause nothing but warnings.
+        return Prepare(path, foreignKeys: false, extensions, warnings: [], cancellationToken);
     }
 
     /// <summary>The file in which the idempotency keys wait during the checks, which allow no internal table.</summary>
