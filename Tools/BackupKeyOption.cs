@@ -5,7 +5,6 @@ using DistDb.Node.Machine.Settings;
 namespace DistDb.Tools;
 
 /// <summary>The option <c>--backup-key-file</c> of nodes and tools.</summary>
-/// <param name="description">Description for the help.</param>
 internal sealed class BackupKeyOption(string description)
 {
     public Option<string> Option { get; } = SettingOption.Create("--backup-key-file", "", description);

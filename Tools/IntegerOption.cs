@@ -8,8 +8,6 @@ namespace DistDb.Tools;
 internal static class IntegerOption
 {
     /// <param name="name">The option, such as <c>--count</c>.</param>
-    /// <param name="description">Description for the help.</param>
-    /// <param name="helpName">Name of the value in the help.</param>
     /// <param name="byDefault">Default if neither the option nor the variable is set.</param>
     /// <param name="variable">Environment variable for the default.</param>
     public static Option<int> Create(

@@ -13,7 +13,6 @@ internal static class ManualTool
     /// <summary>Options that at least this many commands share are described once for all.</summary>
     private const int CommonFrom = 5;
 
-    /// <param name="version">Version for the page footer.</param>
     public static Command Create(string version)
     {
         var command = new Command(

@@ -8,7 +8,6 @@ namespace DistDb.Tools;
 internal static class SettingOption
 {
     /// <param name="name">The option, such as <c>--max-body</c>.</param>
-    /// <param name="description">Description for the help.</param>
     public static Option<T> Create<T>(string name, T value, string description)
     {
         var variable = "DISTDB_" + name[2..].Replace('-', '_').ToUpperInvariant();

@@ -32,7 +32,6 @@ internal sealed class ToolTable(params string[] columns)
 
     private IEnumerable<ToolCell[]> Lines => _rows.Prepend(Array.ConvertAll(columns, name => new ToolCell(name, null, Decoration.Bold)));
 
-    /// <param name="cells">One cell per column.</param>
     public void Add(params ToolCell[] cells) => _rows.Add(cells);
 
     public void Write(TextWriter output, bool isCsv)

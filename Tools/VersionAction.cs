@@ -5,7 +5,6 @@ namespace DistDb.Tools;
 
 /// <summary><c>distdb --version</c>: prints the version of each component.</summary>
 /// <param name="commit">Commit that it was built from; null if unknown.</param>
-/// <param name="sqlite">Version of the SQLite library.</param>
 internal sealed class VersionAction(string version, string? commit, string sqlite) : SynchronousCommandLineAction
 {
     public override int Invoke(ParseResult parseResult)

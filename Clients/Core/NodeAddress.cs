@@ -23,7 +23,6 @@ internal static class NodeAddress
             ),
         };
 
-    /// <summary>Splits a list at its commas.</summary>
     public static string[] Split(string list) => list.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
 
     /// <summary>Parses at least one address, separated by commas.</summary>

@@ -5,7 +5,6 @@ namespace DistDb.Data.Core;
 /// <summary>The field <c>counters</c> of requests and responses.</summary>
 internal static class SessionCountersJson
 {
-    /// <summary>The field's name.</summary>
     public const string Name = "counters";
 
     /// <summary>Writes the field into an open object; nothing for null.</summary>

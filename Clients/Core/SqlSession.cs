@@ -45,7 +45,6 @@ internal sealed class SqlSession(SessionSettings settings, SessionState state = 
     /// <summary>Whether the client has no transaction, not even a lost one.</summary>
     public bool IsAutocommit => State is SessionState.Autocommit or SessionState.MayRollBack;
 
-    /// <summary>Whether the client's transaction is lost.</summary>
     public bool IsLost => State is SessionState.Lost or SessionState.LossReported;
 
     /// <summary>Whether a savepoint has begun the transaction, so that a <c>RELEASE</c> can end it.</summary>

@@ -80,7 +80,6 @@ internal sealed class SqlTokens
         return this;
     }
 
-    /// <summary>Reads the next token.</summary>
     public SqlToken Take()
     {
         var taken = Current;

@@ -32,7 +32,6 @@ internal readonly record struct SqlValue
         : _reference == _realMark ? SqlValueKind.Real
         : (SqlValueKind)_bits;
 
-    /// <summary>The SQL NULL.</summary>
     public static SqlValue Null => default;
 
     /// <summary>The value as a 64-bit integer.</summary>

@@ -14,7 +14,6 @@ internal record StatementShape
         Control = TransactionControl.BeginsWith(FirstWord) ? TransactionControl.Parse(sql) : null;
     }
 
-    /// <summary>The statement.</summary>
     public string Sql { get; }
 
     /// <summary>Its first keyword, in upper case.</summary>

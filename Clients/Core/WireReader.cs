@@ -16,7 +16,6 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
     /// <summary>True when all bytes were read.</summary>
     public readonly bool AtEnd => BytesLeft == 0;
 
-    /// <summary>The number of unread bytes.</summary>
     public readonly int BytesLeft => _bytes.Length - _position;
 
     public byte ReadByte() => Take(1)[0];
@@ -88,7 +87,6 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
 
     public byte[] ReadBytes() => Take(ReadCount()).ToArray();
 
-    /// <summary>Reads a value of <see cref="WireWriter.WriteValue"/>.</summary>
     public SqlValue ReadValue() =>
         (SqlValueKind)ReadByte() switch
         {
@@ -100,7 +98,6 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
             var kind => throw Unknown(kind),
         };
 
-    /// <summary>Reads a known number of values.</summary>
     public SqlValue[] ReadValues(int count)
     {
         var values = new SqlValue[count];

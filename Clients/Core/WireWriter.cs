@@ -17,7 +17,6 @@ internal sealed class WireWriter
 
     private byte[] _bytes = new byte[256];
 
-    /// <summary>The number of bytes written.</summary>
     public int BytesWritten { get; private set; }
 
     /// <summary>The size of the buffer, in bytes.</summary>
@@ -39,7 +38,6 @@ internal sealed class WireWriter
         BytesWritten = count;
     }
 
-    /// <summary>Discards the first <paramref name="count"/> bytes.</summary>
     public void DropFirst(int count)
     {
         Written.Span[count..].CopyTo(_bytes);

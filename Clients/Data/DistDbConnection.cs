@@ -108,7 +108,6 @@ public sealed class DistDbConnection : DbConnection
     /// </summary>
     internal Session Session { get; private set; }
 
-    /// <summary>The <see cref="Consistency"/> as the options of a call.</summary>
     internal CallOptions ReadOptions =>
         Consistency switch
         {

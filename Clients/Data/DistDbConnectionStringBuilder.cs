@@ -254,7 +254,6 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
     /// <summary>Whether <see cref="ForeignKeys"/> is set to true, as opposed to being true by default.</summary>
     internal bool DemandsForeignKeys => Text(ForeignKeysKey) is not null && ForeignKeys;
 
-    /// <summary>The parsed <see cref="TrustedServers"/>.</summary>
     internal Uri[] TrustedAddresses => TrustedServers is { } text ? ReadServers(TrustedKey, text) : [];
 
     /// <summary>Checks the combination of the keywords. Another node would neither see the outbox nor know the ids of its writes.</summary>

@@ -49,7 +49,6 @@ internal sealed class AnswerCache
     /// <summary>Whether another query has run while a reader of this query was open.</summary>
     public bool NeedsSnapshot(string sql) => _outerQueries.ContainsKey(sql);
 
-    /// <summary>Makes <see cref="NeedsSnapshot"/> true.</summary>
     public void NoteNeedsSnapshot(string sql)
     {
         if (_outerQueries.TryAdd(sql, true) && _outerQueries.Count > OuterQueriesMax)

@@ -12,7 +12,6 @@ internal static class Handles
     private static readonly ConcurrentDictionary<nint, object> _objects = [];
     private static long _last = 1;
 
-    /// <summary>Returns a new handle.</summary>
     public static nint Add(object value)
     {
         var handle = (nint)Interlocked.Add(ref _last, 2);
@@ -35,6 +34,5 @@ internal static class Handles
     /// <summary>Gives a handle another object.</summary>
     public static void Replace(nint handle, object value) => _objects[handle] = value;
 
-    /// <summary>Ends a handle.</summary>
     public static void Remove(nint handle) => _objects.TryRemove(handle, out _);
 }

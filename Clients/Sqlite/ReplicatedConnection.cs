@@ -96,7 +96,6 @@ internal sealed class ReplicatedConnection
     /// <summary>Called after each rollback, or null. Microsoft.Data.Sqlite learns of an <c>OR ROLLBACK</c> only from this.</summary>
     public Action? RollbackHook { get; set; }
 
-    /// <summary>Cancelled by the next <see cref="Interrupt"/>.</summary>
     public CancellationToken Interruption => Volatile.Read(ref _interruption).Token;
 
     /// <summary>Its prepared statements, the oldest first.</summary>
@@ -237,7 +236,6 @@ internal sealed class ReplicatedConnection
         return code;
     }
 
-    /// <summary>Removes a statement that is finalized.</summary>
     public void Forget(ReplicatedStatement statement)
     {
         lock (_statements)

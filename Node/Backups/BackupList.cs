@@ -10,7 +10,6 @@ namespace DistDb.Node.Backups;
 
 /// <summary>A database in a <see cref="BackupList"/>.</summary>
 /// <param name="Position">The last entry that had changed it when its object was made.</param>
-/// <param name="ForeignKeys">Whether it enforces foreign keys.</param>
 /// <param name="Node">The node that has made its object.</param>
 /// <param name="CopyIndex">That node's <see cref="DatabaseVersion.CopyIndex"/> then.</param>
 /// <param name="Object">Its backup; null if none has succeeded since it was created.</param>
@@ -108,7 +107,6 @@ internal sealed partial record BackupList(
         Math.Min(UploadIndex ?? Point.Index, Databases.Min(one => one.Gap?.UploadIndex ?? one.Gap?.Index) ?? Point.Index);
 
     /// <summary>Reads a list from a target.</summary>
-    /// <param name="keys">The keys, or null.</param>
     /// <param name="isTrusted">Whether its objects will be used. Then it must be encrypted if the keys demand that.</param>
     /// <param name="folder">A directory for temporary files; created if necessary.</param>
     /// <exception cref="InvalidDataException">It is missing or damaged, or its key is missing.</exception>
@@ -195,7 +193,6 @@ internal sealed partial record BackupList(
             Origin = database.Origin,
         };
 
-    /// <summary>The content of its file.</summary>
     public byte[] ToBytes()
     {
         var json = JsonSerializer.SerializeToUtf8Bytes(this, ListJson.Default.BackupList);

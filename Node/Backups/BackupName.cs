@@ -14,7 +14,6 @@ namespace DistDb.Node.Backups;
 /// <param name="Timeline">The <see cref="Commands.Timeline.ShortId"/>; null if the name does not contain it.</param>
 internal sealed partial record BackupName(DateTimeOffset MadeAt, long Index, string? Timeline = null)
 {
-    /// <summary>The start of all names.</summary>
     public const string Start = "distdb-";
 
     private const string TimeFormat = "yyyyMMdd'T'HHmmss'Z'";
@@ -32,7 +31,6 @@ internal sealed partial record BackupName(DateTimeOffset MadeAt, long Index, str
     public static BackupName Of(BackupDescription backup) =>
         new(DateTimeOffset.FromUnixTimeMilliseconds(backup.TimeMs), backup.Index, backup.Timeline?.ShortId);
 
-    /// <summary>The name of the file with the backup of one database.</summary>
     public static string OfDatabase(BackupDescription backup) => (Of(backup) with { Timeline = null }).Format(backup.Database + "-", "db");
 
     /// <summary>

@@ -46,7 +46,6 @@ internal sealed record BackupObject(string Name, string Sha256)
         || (error is IOException or UnauthorizedAccessException && target is BackupFolder folder && folder.IsUnreadable(name));
 
     /// <summary>Saves its content in a new file, and checks it.</summary>
-    /// <param name="keys">The keys, or null.</param>
     /// <exception cref="InvalidDataException">The object is missing or damaged, or its key is missing. No file is left.</exception>
     /// <exception cref="IOException">The store or the disk failed.</exception>
     public Task SaveAsync(IBackupTarget target, string path, BackupKeys? keys, CancellationToken cancellation) =>
@@ -54,7 +53,6 @@ internal sealed record BackupObject(string Name, string Sha256)
 
     /// <summary>Reads and checks its content. A file in a directory is read in place, unless it must be decrypted.</summary>
     /// <param name="folder">An existing directory for temporary files.</param>
-    /// <param name="keys">The keys, or null.</param>
     /// <returns>Why the object cannot be used, as a sentence; null if it is intact.</returns>
     /// <exception cref="IOException">The store or the disk failed.</exception>
     public async Task<string?> FindDamageAsync(IBackupTarget target, string folder, BackupKeys? keys, CancellationToken cancellation)

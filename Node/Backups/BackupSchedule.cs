@@ -41,7 +41,6 @@ internal sealed partial class BackupSchedule(
     /// <summary>Whether the cluster waits for its first data, without which no backup is made.</summary>
     public Func<bool> AwaitsRestore { get; init; } = () => false;
 
-    /// <summary>The settings.</summary>
     public BackupScheduleOptions Options => options;
 
     /// <inheritdoc cref="BackupWatch"/>

@@ -5,7 +5,6 @@ namespace DistDb.Node.Backups;
 
 /// <summary>Settings for scheduled backups.</summary>
 /// <param name="Target">The directory for the backups, or a location in an object store (<c>s3://bucket/prefix</c>).</param>
-/// <param name="Interval">The interval.</param>
 /// <param name="KeptCount">The number of backups to keep.</param>
 internal sealed record BackupScheduleOptions(string Target, TimeSpan Interval, int KeptCount)
 {
@@ -13,13 +12,10 @@ internal sealed record BackupScheduleOptions(string Target, TimeSpan Interval, i
 
     public static TimeSpan DefaultInterval { get; } = TimeSpan.FromHours(1);
 
-    /// <summary>The valid values of <see cref="Interval"/>.</summary>
     public static SettingValues<TimeSpan> Intervals { get; } = SettingValues.Duration(TimeSpan.FromSeconds(1), TimeSpan.FromDays(365));
 
-    /// <summary>The valid values of <see cref="KeptCount"/>.</summary>
     public static SettingValues<int> KeptCounts { get; } = SettingValues.Count(1);
 
-    /// <summary>The valid values of <see cref="KeptAge"/>.</summary>
     public static SettingValues<TimeSpan> KeptAges { get; } = SettingValues.Duration(TimeSpan.FromMinutes(1), TimeSpan.FromDays(36500));
 
     /// <summary>The age at which backups are deleted, except the newest two; null for no limit. Default null.</summary>

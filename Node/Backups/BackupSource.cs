@@ -55,7 +55,6 @@ internal sealed record BackupSource(string Location, string? Older = null)
         ObjectLocation.TryParse(folder)?.Describe(backup.ToString()) ?? Path.Combine(folder, backup.ToString());
 
     /// <summary>Returns the local path of the backup, which is downloaded first if it is in an object store.</summary>
-    /// <param name="path">The file for a download.</param>
     /// <param name="progress">Receives the downloaded and total bytes; may be null.</param>
     /// <exception cref="IOException">The backup cannot be downloaded.</exception>
     public async Task<string> FetchAsync(string path, Action<long, long?>? progress, CancellationToken cancellation)

@@ -17,8 +17,6 @@ namespace DistDb.Node.Backups;
 /// them, so each list is complete whenever a node is killed. The caller has locked the target for all changes. Methods throw the target's
 /// exceptions.
 /// </summary>
-/// <param name="keys">The keys of the target, or null.</param>
-/// <param name="node">The id of this node.</param>
 /// <param name="copyIndexOf">Returns the current <see cref="DatabaseVersion.CopyIndex"/> of a database.</param>
 /// <param name="workFolder">A directory for temporary files; created if necessary.</param>
 internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int node, Func<string, long> copyIndexOf, string workFolder)
@@ -61,7 +59,6 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
     /// </summary>
     /// <param name="list">The timeline's newest list.</param>
     /// <param name="madeAt">The time of that list, in case it does not say when its objects were checked.</param>
-    /// <param name="now">The time of the next backup.</param>
     /// <param name="period">Each object is read once in this time; zero for each backup.</param>
     /// <param name="suspects">The names of objects to read in any case.</param>
     public async Task<List<DamagedObject>> FindDamageAsync(

@@ -42,12 +42,9 @@ internal sealed class ExtractedBackup
     public bool HasGaps => _behind.Count > 0;
 
     /// <summary>Saves databases of a list or a tar archive, and checks them. Of a list, it reads only their objects.</summary>
-    /// <param name="source">Where the backup is stored.</param>
     /// <param name="path">Its local file, which is not encrypted.</param>
     /// <param name="folder">An existing directory for the files.</param>
     /// <param name="only">The wanted database; null for all, of which each fails alone.</param>
-    /// <param name="withTokens">Whether the tokens are wanted.</param>
-    /// <param name="keys">The keys for the objects, or null.</param>
     /// <exception cref="InvalidDataException">The backup as a whole is damaged.</exception>
     /// <exception cref="IOException">The store or the disk failed.</exception>
     public static async Task<ExtractedBackup> OfAsync(

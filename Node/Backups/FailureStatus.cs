@@ -12,6 +12,5 @@ internal sealed record FailureStatus(DateTimeOffset At, string Reason, bool IsRe
         return text.Split(": ", 2) is [var place, var reason] && target.StartsWith(place, StringComparison.Ordinal) ? reason : text;
     }
 
-    /// <summary>Returns the failure as resolved, or null for null.</summary>
     public static FailureStatus? Resolve(FailureStatus? failure) => failure is null ? null : failure with { IsResolved = true };
 }

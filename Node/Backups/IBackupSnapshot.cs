@@ -4,7 +4,6 @@ using DistDb.Node.Database.Writes;
 namespace DistDb.Node.Backups;
 
 /// <summary>A database at the entry of a backup.</summary>
-/// <param name="Backup">Describes its backup.</param>
 /// <param name="Creation">The entry that created the database; <see cref="long.MaxValue"/> or a later entry if since dropped.</param>
 /// <param name="Position">The last entry that changed the database.</param>
 /// <param name="CopyIndex">The entry at which this node last copied the database from a peer, as in a repair; otherwise 0.</param>

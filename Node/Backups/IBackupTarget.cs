@@ -24,7 +24,6 @@ internal interface IBackupTarget
     Task<Dictionary<string, long?>> ListObjectsAsync(CancellationToken cancellationToken);
 
     /// <summary>Writes a backup or an object, which becomes visible only when it is complete and stored safely. Thread safe.</summary>
-    /// <param name="bytes">Its approximate size.</param>
     /// <param name="write">Writes its content, which is encrypted if the target has keys.</param>
     /// <param name="cancellationToken">Cancels the operation and deletes what was written.</param>
     /// <returns>Its stored size.</returns>

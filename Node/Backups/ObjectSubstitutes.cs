@@ -13,7 +13,6 @@ internal sealed record ObjectSubstitutes(Dictionary<string, ListedDatabase> Data
 {
     /// <summary>Tries the candidates for each damaged object, the best first, until one is intact.</summary>
     /// <param name="damaged">The databases whose objects are damaged, and <see cref="TokenFile.Name"/> if the tokens are.</param>
-    /// <param name="keys">The keys, or null.</param>
     /// <param name="folder">A directory for temporary files.</param>
     /// <param name="tryUse">Reads an object for a database, or for the tokens (null), and returns whether it is intact.</param>
     /// <exception cref="IOException">The store or the disk failed.</exception>

@@ -93,7 +93,6 @@ internal sealed class Authority(AppliedState applied, DatabaseSet databases, Tim
     /// <summary>Stops the work as soon as its caller is no longer authorized. This applies until <see cref="Forget"/> is called.</summary>
     public void Watch(IWatched work) => _watched.TryAdd(work, 0);
 
-    /// <summary>Reverses <see cref="Watch"/>.</summary>
     public void Forget(IWatched work) => _watched.TryRemove(work, out _);
 
     /// <summary>Stops work whose token was revoked or has expired. Called every few dozen milliseconds.</summary>

@@ -16,7 +16,6 @@ internal sealed class ClusterTopology(
     PeerReports reports
 )
 {
-    /// <summary>This node.</summary>
     public NodeId Self => directory.Self;
 
     /// <summary>The current leader; null if this node knows none.</summary>

@@ -94,7 +94,6 @@ internal sealed partial class DiskMonitor(
         Room is var room && room.BytesFor(DiskUse.Cleanup) <= 0 ? SqliteErrors.DiskFull(room.Refuse(DiskUse.Replay, 0)) : null;
 
     /// <summary>Called every few dozen milliseconds.</summary>
-    /// <param name="lastIndex">Returns the last entry of the log.</param>
     /// <returns>Whether the databases and the log should release their unused space now.</returns>
     public bool Sweep(Func<LogIndex> lastIndex)
     {

@@ -12,7 +12,6 @@ internal interface IAvailability
     /// <param name="database">Null for all; <see cref="DatabaseName.Cluster"/> for a request that needs none.</param>
     Failure? Refusal(string? database);
 
-    /// <summary>Whether a database is under an <see cref="Alarm"/>.</summary>
     bool HasAlarm(string database);
 
     /// <summary>The error while this node's copy of a database cannot be used.</summary>

@@ -15,7 +15,6 @@ internal sealed record LogOptions
     /// <summary>The maximum size of the kept entries; see <see cref="TailBytesFor"/>. Default 1 GiB.</summary>
     public long TailBytesMax { get; init; } = 1 << 30;
 
-    /// <summary>Settings of the log on disk.</summary>
     public RaftStorageOptions Storage { get; init; } = new();
 
     /// <summary>While a node catches up, the log may grow to this many times its usual size.</summary>
@@ -60,7 +59,6 @@ internal sealed record LogOptions
     /// <summary>
     /// The bytes of entries to keep: a tenth of the data, because executing them takes longer than copying the same amount of data.
     /// </summary>
-    /// <param name="dataBytes">The size of all databases.</param>
     /// <param name="roomBytes">
     /// The space that the log may use, including what it already uses. Its <see cref="KeptTails"/> must fit.
     /// </param>

@@ -16,7 +16,6 @@ internal sealed class NodeState
     /// <summary>Cancelled when requests must stop waiting for the cluster. Later ones are rejected.</summary>
     public CancellationToken Stopping => _stopping.Token;
 
-    /// <summary>Whether <see cref="Stopping"/> is cancelled.</summary>
     public bool IsStopping => _stopping.IsCancellationRequested;
 
     /// <summary>Whether an orderly stop has begun, so that the node is no longer ready. It still serves all requests.</summary>
@@ -25,7 +24,6 @@ internal sealed class NodeState
     /// <summary>Whether the node stops because of an error, or because it must leave the cluster.</summary>
     public bool HasFailed => _hasFailed;
 
-    /// <summary>Sets <see cref="IsDraining"/>.</summary>
     public void BeginDrain() => _isDraining = true;
 
     /// <summary>Ends the requests that are waiting for the cluster, reporting whatever is known about their outcome.</summary>

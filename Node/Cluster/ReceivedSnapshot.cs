@@ -6,13 +6,9 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Cluster;
 
 /// <summary>A snapshot that was received completely and checked.</summary>
-/// <param name="Folder">The directory with its file.</param>
 /// <param name="Index">The last entry that it includes.</param>
-/// <param name="Term">The term of that entry.</param>
-/// <param name="Database">The name of its file.</param>
 internal sealed record ReceivedSnapshot(string Folder, LogIndex Index, Term Term, string Database = DatabaseName.Cluster)
 {
-    /// <summary>Its sender.</summary>
     public NodeId From { get; init; }
 
     /// <inheritdoc cref="SnapshotOffer.IsConfirmed"/>
@@ -24,7 +20,6 @@ internal sealed record ReceivedSnapshot(string Folder, LogIndex Index, Term Term
     /// <summary>Whether it has the cluster's file, so that the log continues after it.</summary>
     public bool IsOfCluster => Database == DatabaseName.Cluster;
 
-    /// <summary>Its file.</summary>
     public string Path => DatabaseFile.PathIn(Folder, Database);
 
     /// <summary>The file with its <see cref="SnapshotEntries"/>. It exists only if there are any.</summary>

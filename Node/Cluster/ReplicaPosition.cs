@@ -102,7 +102,6 @@ internal sealed class ReplicaPosition(NodeRuntime runtime)
     }
 
     /// <summary>Whether a request waits for this entry or an earlier one.</summary>
-    /// <param name="index">The entry.</param>
     /// <param name="lane">The lane that must apply it; null for any.</param>
     public bool IsAwaited(LogIndex index, string? lane = null)
     {
@@ -207,7 +206,6 @@ internal sealed class ReplicaPosition(NodeRuntime runtime)
 
     /// <summary>Makes reads wait for an entry that clients may know from now on.</summary>
     /// <param name="lane">The entry's lane; null if it could be any lane.</param>
-    /// <param name="index">The entry.</param>
     public void Acknowledge(string? lane, LogIndex index)
     {
         lock (_lock)

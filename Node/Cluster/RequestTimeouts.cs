@@ -6,7 +6,6 @@ namespace DistDb.Node.Cluster;
 /// <summary>The time limits of clients' requests. Thread safe.</summary>
 /// <param name="standard">See <see cref="ReplicationOptions.RequestTimeout"/>.</param>
 /// <param name="longest">See <see cref="ReplicationOptions.RequestTimeoutMax"/>.</param>
-/// <param name="time">The node's clock.</param>
 internal sealed class RequestTimeouts(TimeSpan standard, TimeSpan longest, TimeProvider time)
 {
     /// <summary>The time limit of a request, unless its client asks for another one.</summary>

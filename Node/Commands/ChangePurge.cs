@@ -12,7 +12,6 @@ internal static class ChangePurge
     private const string Prefix = "PRAGMA purge_changes = ";
 
     /// <summary>Creates the write.</summary>
-    /// <param name="database">The database.</param>
     /// <param name="upToMs">Changes up to and including this time are deleted, in milliseconds since 1970 UTC; at least 0. With
     /// <see cref="long.MaxValue"/>, the stored results of all writes are forgotten too.</param>
     public static WriteCommand Create(string database, long upToMs) =>

@@ -2,8 +2,6 @@ namespace DistDb.Node.Commands;
 
 /// <summary>The journal of an interactive transaction, as its commit carries it to the leader (docs/design/transactions.md).</summary>
 /// <param name="Context">The time and seed with which its statements ran.</param>
-/// <param name="Rules">The rules with which they ran.</param>
-/// <param name="Steps">The statements.</param>
 /// <param name="Effect">Their combined row count, and their last id.</param>
 /// <param name="Position">The entry up to which its node had applied the database when they last ran.</param>
 /// <param name="Protocol">The <see cref="ProtocolVersion"/> at that time.</param>

@@ -18,7 +18,6 @@ internal enum MoveState : byte
 /// none.
 /// </summary>
 /// <param name="Id">Identifies one attempt. Each write freeze has a new one, so a copy with this id has all writes while it lasts.</param>
-/// <param name="State">This cluster's part.</param>
 /// <param name="OtherCluster">The id of the target; while <see cref="MoveState.Arriving"/>, that of the source.</param>
 /// <param name="Address">The target's nodes, separated by commas. While <see cref="MoveState.Arriving"/>, the address that an earlier move
 /// has left here, which applies again if the copy is discarded; or null.</param>
@@ -82,7 +81,6 @@ internal enum MoveStep : byte
 /// <summary>Changes the state of a move. It fails unless the database's move has this id and the state that the step needs.</summary>
 /// <param name="Name">A <see cref="DatabaseName.Value"/>.</param>
 /// <param name="Id">The <see cref="DatabaseMove.Id"/>; a new one for <see cref="MoveStep.Freeze"/>.</param>
-/// <param name="Step">The change.</param>
 internal sealed record MoveOperation(string Name, Guid Id, MoveStep Step) : Operation
 {
     /// <summary>For <see cref="MoveStep.Freeze"/>, the id of the target.</summary>
@@ -102,7 +100,6 @@ internal sealed record MoveOperation(string Name, Guid Id, MoveStep Step) : Oper
 /// <param name="Id">The <see cref="DatabaseMove.Id"/>.</param>
 /// <param name="Source">The id of the cluster that it comes from.</param>
 /// <param name="Tokens">The tokens for only this database.</param>
-/// <param name="Queries">Its saved queries.</param>
 internal sealed record Arrival(Guid Id, Guid Source, IReadOnlyList<Arrival.Token> Tokens, IReadOnlyList<SavedQuery> Queries)
 {
     /// <summary>A token as the source has created it.</summary>

@@ -39,7 +39,6 @@ internal sealed record DatabaseName
     /// <summary>The name in lower case; safe as a file name.</summary>
     public string Value { get; }
 
-    /// <summary>Parses a name; false if it is invalid.</summary>
     public static bool TryParse(string text, [NotNullWhen(true)] out DatabaseName? name)
     {
         name =
@@ -57,7 +56,6 @@ internal sealed record DatabaseName
     /// <param name="isCopy">Whether the file is the copy of a template.</param>
     public static string StagingOf(Guid number, bool isCopy = false) => $"{(isCopy ? CopyPrefix : StagingPrefix)}{number:n}";
 
-    /// <summary>Whether a name is that of a staging database for the copy of a template.</summary>
     public static bool IsStagingOfCopy(string name) => name.StartsWith(CopyPrefix, StringComparison.Ordinal);
 
     /// <summary>Whether a name was created by <see cref="StagingOf"/>.</summary>

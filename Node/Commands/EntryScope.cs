@@ -20,7 +20,6 @@ internal sealed record EntryScope(string Lane)
     public bool IsExclusive { get; init; }
 
     /// <summary>The scope of a write that is executed next.</summary>
-    /// <param name="write">The write.</param>
     /// <param name="databases">The names of all databases. An operation without effect on a database does not wait for it.</param>
     public static EntryScope Of(WriteCommand write, IReadOnlySet<string> databases) =>
         write.Operation switch

@@ -123,7 +123,6 @@ internal enum FailureCode : byte
 }
 
 /// <summary>A failed request, with the information for the client.</summary>
-/// <param name="Code">The kind of failure.</param>
 /// <param name="Detail">A sentence or two for the user: what happened, and what to do.</param>
 /// <param name="SqliteCode">SQLite's extended result code, if SQLite reported the error.</param>
 /// <param name="StatementIndex">Position of the failing statement within a transaction, from 0; null for a single statement.</param>

@@ -30,7 +30,6 @@ internal sealed record JournalStep(Statement Statement, UInt128? Digest, Stateme
 
     /// <summary>The digest of a statement's rows, row count and id, or of its error.</summary>
     /// <param name="result">Its result; null if it failed.</param>
-    /// <param name="failure">Its error, or null.</param>
     /// <param name="withId">Whether the client has learned the id of the inserted row.</param>
     /// <param name="earlier">The digest of the earlier results if this one should cover them too; otherwise 0.</param>
     public static UInt128 DigestOf(StatementResult? result, Failure? failure, bool withId, UInt128 earlier = default)

@@ -7,7 +7,6 @@ namespace DistDb.Node.Commands;
 /// <para>A write without a <paramref name="Number"/> is an <i>epoch start</i>. It has no statements, makes the leader reject all writes of
 /// earlier epochs, and returns the <see cref="OutboxReceipts"/>.</para>
 /// </summary>
-/// <param name="Outbox">The id of the node's outbox.</param>
 /// <param name="Number">Unique within the outbox; 0 for an epoch start.</param>
 /// <param name="Epoch">When it was sent, on the same scale as the numbers.</param>
 /// <param name="Settled">The node will not ask about lower numbers again, so their receipts are deleted.</param>
@@ -43,7 +42,6 @@ internal sealed record OfflineContext(Guid Outbox, long Number, long Epoch, long
     /// <summary>Whether the leader may execute the write.</summary>
     /// <param name="lastEpoch">The highest epoch that the outbox has started in the database.</param>
     /// <param name="settled">The highest <see cref="Settled"/> of its writes there.</param>
-    /// <param name="hasReceipt">Whether the database has the receipt of a number.</param>
     public bool IsAccepted(long lastEpoch, long settled, Func<long, bool> hasReceipt) =>
         IsEpochStart
         || (

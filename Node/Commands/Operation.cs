@@ -83,7 +83,6 @@ internal sealed record DropDatabaseOperation(string Name, bool IfExists) : Opera
 /// </summary>
 /// <param name="Name">The database, as a <see cref="DatabaseName.Value"/>.</param>
 /// <param name="Staging">The staging database with the file; see <see cref="DatabaseName.IsStaging"/>.</param>
-/// <param name="ByteCount">The size of the file, in bytes.</param>
 /// <param name="Replaces">Whether existing content may be overwritten; otherwise a database that is not empty is a conflict.</param>
 /// <param name="ForeignKeys">Whether the database enforces foreign keys, if it is new.</param>
 internal sealed record LoadDatabaseOperation(string Name, string Staging, long ByteCount, bool Replaces, bool ForeignKeys) : Operation
@@ -132,7 +131,6 @@ internal sealed record ResetTimeOperation : Operation;
 /// several nodes may notice at once that a new timeline is needed.</param>
 internal sealed record SetTimelineOperation(Timeline Timeline, Guid Replaces) : Operation
 {
-    /// <summary>Sets <see cref="Lineage.LacksMain"/>.</summary>
     public bool LacksMain { get; init; }
 }
 
@@ -151,7 +149,6 @@ internal sealed record CreateTokenOperation(
     bool MustBeFirst
 ) : Operation
 {
-    /// <summary>The size of a <see cref="Hash"/>, in bytes.</summary>
     public const int HashBytes = 32;
 }
 

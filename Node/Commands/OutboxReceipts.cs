@@ -13,7 +13,6 @@ internal readonly record struct Receipt(long Number, long Request, long TimeMs);
 /// <param name="All">The others.</param>
 internal sealed record OutboxReceipts(long Epoch, long Settled, IReadOnlyList<Receipt> All)
 {
-    /// <summary>Reverses <see cref="ToResult"/>.</summary>
     public static OutboxReceipts Of(StatementResult result)
     {
         var rows = result.Rows!.Rows;

@@ -34,7 +34,6 @@ internal static class ProtocolVersion
     /// </summary>
     public const int OldestPeer = Release07;
 
-    /// <summary>The version of this node.</summary>
     public const int Current = Release08;
 
     /// <summary>

@@ -4,7 +4,6 @@ namespace DistDb.Node.Commands;
 
 /// <summary>A SQL statement from a client: its text and parameters.</summary>
 /// <param name="Sql">The text; not validated here, but by the database.</param>
-/// <param name="Parameters">The values to bind.</param>
 internal sealed record Statement(string Sql, StatementParameters Parameters)
 {
     /// <summary>
@@ -52,7 +51,6 @@ internal sealed class StatementParameters
         Named = named;
     }
 
-    /// <summary>No values, for a statement without parameters.</summary>
     public static StatementParameters None { get; } = new([], null);
 
     /// <summary>The values by position, or null if they are named.</summary>

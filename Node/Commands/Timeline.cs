@@ -12,7 +12,6 @@ namespace DistDb.Node.Commands;
 /// <param name="Branch">Where it has left its parent; null if it began without data, or if that was not recorded.</param>
 internal sealed record Timeline(Guid Id, Branch? Branch = null)
 {
-    /// <summary>The length of a <see cref="ShortId"/>.</summary>
     public const int ShortIdLength = 8;
 
     /// <summary>Every backup file contains the ancestors, so older ones are forgotten. Their backups can still be named.</summary>
@@ -37,11 +36,9 @@ internal sealed record Timeline(Guid Id, Branch? Branch = null)
     /// <summary>The first <see cref="Parts"/>, as far as they share one log, so that an entry's number is unique among them.</summary>
     public IEnumerable<TimelinePart> Log => LogOf(Id);
 
-    /// <summary>The <see cref="ShortId"/> for an id.</summary>
     public static string ShortIdOf(Guid id) => id.ToString("n")[..ShortIdLength];
 
     /// <summary>Creates a timeline that continues this one after an entry.</summary>
-    /// <param name="id">The id of the new timeline.</param>
     /// <inheritdoc cref="Commands.Branch" path="/param"/>
     public Timeline BranchAt(Guid id, long lastIndex, long timeMs, bool sharesLog) =>
         new(id, new(At(lastIndex).Shorten(AncestorsMax - 1), lastIndex, timeMs, sharesLog));
@@ -78,7 +75,6 @@ internal sealed record Timeline(Guid Id, Branch? Branch = null)
         return [];
     }
 
-    /// <summary>The <see cref="ShortId"/>.</summary>
     public override string ToString() => ShortId;
 
     private static Guid IdOf(TimelinePart part) => part.Timeline.Id;
@@ -98,7 +94,6 @@ internal sealed record TimelinePart(Timeline Timeline, long LastIndex);
 /// &lt;id of the ancestor&gt; &lt;last index&gt; &lt;time in ms&gt; continued|restored
 /// </code>
 /// </summary>
-/// <param name="Parent">The timeline that it has left.</param>
 /// <param name="LastIndex">The last entry of the parent that the new timeline contains.</param>
 /// <param name="TimeMs">When the new timeline began, in milliseconds since 1970 UTC.</param>
 /// <param name="SharesLog">True if the new timeline continues the parent's log. False if it has loaded a backup into a new log, whose

@@ -17,7 +17,6 @@ internal static class TokenRoles
             _ => throw new ArgumentOutOfRangeException(nameof(role), role, null),
         };
 
-    /// <summary>The role with this name, or null.</summary>
     public static TokenRole? Find(string name) => All.Cast<TokenRole?>().FirstOrDefault(r => NameOf(r!.Value) == name);
 
     /// <summary>The error for a client whose role is insufficient.</summary>

@@ -6,7 +6,6 @@ namespace DistDb.Node.Commands;
 /// </summary>
 internal readonly record struct TransactionRules
 {
-    /// <summary>Whether foreign keys are not enforced.</summary>
     public bool WithoutForeignKeys { get; init; }
 
     /// <summary>Whether its client does not learn the ids of inserted rows unless it selects them. Then they may change.</summary>

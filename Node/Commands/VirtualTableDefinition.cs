@@ -3,7 +3,6 @@ using DistDb.Data.Core;
 namespace DistDb.Node.Commands;
 
 /// <summary>The module and the arguments of a <c>CREATE VIRTUAL TABLE</c> statement.</summary>
-/// <param name="Arguments">The text of each argument.</param>
 internal sealed record VirtualTableDefinition(string Module, IReadOnlyList<string> Arguments)
 {
     /// <summary>Whether it is a full-text index.</summary>
@@ -24,8 +23,6 @@ internal sealed record VirtualTableDefinition(string Module, IReadOnlyList<strin
     /// Whether a table may be a shadow table of this one. SQLite decides by the name alone, but some virtual tables do without one of their
     /// module's shadow tables. A table of that name then belongs to the user.
     /// </summary>
-    /// <param name="name">The name of this virtual table.</param>
-    /// <param name="table">The name of the other table.</param>
     /// <param name="sql">The definition of the other table.</param>
     public bool MayOwn(string name, string table, string sql) =>
         table.StartsWith(name + "_", StringComparison.OrdinalIgnoreCase)

@@ -4,7 +4,6 @@ namespace DistDb.Node.Commands;
 /// The id of a write, assigned by the node that received it from the client. While the write is pending, the leader uses it to drop
 /// duplicates, and the origin to recognise its write in the log.
 /// </summary>
-/// <param name="Node">The origin's node id.</param>
 /// <param name="Incarnation">A random number that the origin generates when its process starts, so that sequence numbers are never
 /// reused.</param>
 /// <param name="Sequence">Counts the origin's writes from 1.</param>
@@ -16,7 +15,6 @@ internal sealed record WriteCommand
     /// <summary>The write's origin and its number there.</summary>
     public WriteId Id { get; init; }
 
-    /// <summary>The database to write to.</summary>
     public string Database { get; init; } = "main";
 
     /// <summary>The client's idempotency key, or null. At most <see cref="IdempotencyKeyLengthMax"/> characters.</summary>

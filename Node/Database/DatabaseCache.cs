@@ -52,7 +52,6 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         Write,
     }
 
-    /// <summary>The directory of the files.</summary>
     public string Folder { get; } = folder;
 
     /// <summary>
@@ -114,7 +113,6 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         }
     }
 
-    /// <summary>The path of a database's file.</summary>
     public string PathOf(string name) => DatabaseFile.PathIn(Folder, name);
 
     /// <summary>Selects the SQLite for the files, which must be closed.</summary>
@@ -160,7 +158,6 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
             e.IsOfChecksum || e.IsDiskFull || (e.SqliteCode & 0xff) is SqliteErrors.Busy or SqliteErrors.CannotOpen;
     }
 
-    /// <summary>A database if it is open, or null.</summary>
     public ReplicaDatabase? Find(string name)
     {
         using (_runtime.Enter(_lock))
@@ -714,8 +711,6 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         return node?.Value;
     }
 
-    /// <param name="name">The file.</param>
-    /// <param name="open">Its database, if it is open now.</param>
     /// <param name="closed">The state of the file when it was closed, or null.</param>
     private void EndChange(string name, ReplicaDatabase? open, ClosedFile? closed)
     {

@@ -22,7 +22,6 @@ internal sealed class DatabaseLease : IDisposable
     /// <summary>Only the database's lane may use it.</summary>
     public DatabaseWriter Writer => _database.Writer;
 
-    /// <summary>Whether the lease was disposed.</summary>
     public bool IsEnded => Volatile.Read(ref _end) is null;
 
     /// <summary>The last entry that changed the database. Valid only while no entry is being committed to it.</summary>

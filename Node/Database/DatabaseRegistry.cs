@@ -33,7 +33,6 @@ internal sealed class DatabaseRegistry(Connection connection)
     public IReadOnlyList<RegisteredDatabase> Read() =>
         _read.ReadAll(row => new RegisteredDatabase(row.Text(0), row.Integer(1) != 0, row.Integer(2) != 0, row.Integer(3)));
 
-    /// <summary>Whether a database exists.</summary>
     public bool Contains(string name)
     {
         var isThere = _find.Bind(1, name).Step();
@@ -41,10 +40,8 @@ internal sealed class DatabaseRegistry(Connection connection)
         return isThere;
     }
 
-    /// <summary>Adds a database that an entry creates.</summary>
     public void Add(string name, bool foreignKeys, long entry) => _add.Bind(1, name).Bind(2, foreignKeys ? 1 : 0).Bind(3, entry).Run();
 
-    /// <summary>Marks a database as dropped by an entry.</summary>
     public void Drop(string name, long entry)
     {
         _drop.Bind(1, name).Bind(2, entry).Run();

@@ -63,7 +63,6 @@ internal sealed class DatabaseSet : IDisposable
     /// <summary>The directory of the files.</summary>
     public string Folder => _databases.Folder;
 
-    /// <summary>The cluster's file.</summary>
     public string ClusterPath => _databases.PathOf(DatabaseName.Cluster);
 
     /// <summary>The SQLite that executes log entries now.</summary>
@@ -81,10 +80,8 @@ internal sealed class DatabaseSet : IDisposable
     /// <summary>Notifies clients that follow changes.</summary>
     internal ChangeNotifier ChangeNotifier { get; }
 
-    /// <summary>Whether the databases are open.</summary>
     public bool IsOpen => _databases.IsOpen;
 
-    /// <summary>The names of all databases, sorted.</summary>
     public ImmutableSortedSet<string> Names => _list.Names;
 
     /// <inheritdoc cref="DatabaseList.Files"/>
@@ -99,7 +96,6 @@ internal sealed class DatabaseSet : IDisposable
     /// <inheritdoc cref="MarkedFiles"/>
     public MarkedFiles Marks => _databases.Marks;
 
-    /// <summary>The cluster's state.</summary>
     public ClusterState Cluster => _databases.Cluster.Cluster!;
 
     /// <summary>The open databases that clients cannot write to, with the reasons as sentences.</summary>
@@ -124,10 +120,8 @@ internal sealed class DatabaseSet : IDisposable
     /// <summary>Bytes of all files, without SQLite's write-ahead logs.</summary>
     public long TotalByteCount => Names.Sum(ByteCount);
 
-    /// <summary>The names of the open databases.</summary>
     public IEnumerable<string> OpenNames => _databases.OpenDatabases.Select(d => d.Name);
 
-    /// <summary>The number of open databases.</summary>
     public int OpenCount => _databases.OpenDatabases.Count;
 
     /// <inheritdoc cref="DatabaseCache.HasExcess"/>
@@ -147,7 +141,6 @@ internal sealed class DatabaseSet : IDisposable
     /// <summary>The path of a database's file. Thread safe.</summary>
     public string PathOf(string name) => _databases.PathOf(name);
 
-    /// <summary>Whether a database is open. Thread safe.</summary>
     public bool HasOpen(string name) => _databases.Find(name) is not null;
 
     /// <summary>Whether a database enforces foreign keys, which is decided when it is created. Thread safe.</summary>
@@ -291,7 +284,6 @@ internal sealed class DatabaseSet : IDisposable
 
     /// <summary>Begins a log entry.</summary>
     /// <param name="name">Its database, or <see cref="DatabaseName.Cluster"/>.</param>
-    /// <param name="entry">The entry.</param>
     /// <returns>Null if the entry was applied before the files were opened, or is skipped because its database is missing.</returns>
     /// <inheritdoc cref="DatabaseWriter.Begin" path="/exception"/>
     public EntryTransaction? Begin(string name, EntryContext entry)
@@ -548,7 +540,6 @@ internal sealed class DatabaseSet : IDisposable
     public void WriteCheckpoint(long index) => new CheckpointFile(index, LastTimeMs, _list.ListSynced()).Write(Folder);
 
     /// <summary>Extends a staged file's draft, or compacts a database, for a few milliseconds. No entry may be open.</summary>
-    /// <param name="name">The database.</param>
     /// <param name="isIdle">Whether it also gives up its cache, because it has not been used for a while.</param>
     /// <returns>Whether there was something to do.</returns>
     /// <inheritdoc cref="DatabaseWriter.Compact" path="/exception"/>
@@ -580,7 +571,6 @@ internal sealed class DatabaseSet : IDisposable
     /// Begins a read snapshot at an entry, which the files need not have yet (<see cref="PinnedDatabases.Complete"/>). No lane may commit a
     /// later entry before this returns. Uses no disk.
     /// </summary>
-    /// <param name="index">The entry.</param>
     /// <param name="includes">Selects among the <see cref="Files"/>.</param>
     /// <returns>Null if the list of databases is already past that entry, or the files are closed.</returns>
     public PinnedDatabases? Pin(long index, Func<string, bool> includes) =>

@@ -8,7 +8,6 @@ namespace DistDb.Node.Database;
 /// Knows the <see cref="FileMark"/> of each database, also while its file is closed. A start does not open all files, so an empty file in
 /// the subdirectory <c>marked</c> identifies each database that may have a mark. Thread safe.
 /// </summary>
-/// <param name="folder">The directory of the databases.</param>
 internal sealed class MarkedFiles(string folder)
 {
     private readonly string _hints = Path.Combine(folder, "marked");
@@ -20,7 +19,6 @@ internal sealed class MarkedFiles(string folder)
     /// <summary>The marks, by the names of their databases.</summary>
     public IReadOnlyDictionary<string, FileMark> All => _marks;
 
-    /// <summary>A database's mark, or null.</summary>
     public FileMark? Of(string name) => _marks.GetValueOrDefault(name);
 
     /// <summary>Records a file's current or imminent mark. Once this returns, the node looks for the mark after a restart.</summary>

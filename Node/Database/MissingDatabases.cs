@@ -40,7 +40,6 @@ internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList lis
     /// <summary>Whether a database is missing. It still counts as missing while its copy is being installed.</summary>
     public bool Contains(string name) => list.Missing.ContainsKey(name);
 
-    /// <summary>Whether the entries of a database are skipped.</summary>
     public bool Skips(string name) => Contains(name) && name != _installing;
 
     /// <summary>Advances a missing database to an entry, without executing the entry.</summary>
@@ -55,7 +54,6 @@ internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList lis
     /// Closes a database, which rolls back its open entry and ends its readers, and moves its file to quarantine. That is on disk when this
     /// returns. Does nothing if it is missing.
     /// </summary>
-    /// <param name="name">The database.</param>
     /// <param name="reason">The problem, as a sentence.</param>
     /// <param name="hasMissedRestore">See <see cref="MissingFile.HasMissedRestore"/>.</param>
     /// <exception cref="IOException">The file cannot be moved.</exception>
@@ -154,7 +152,6 @@ internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList lis
     /// <summary>
     /// Installs a copy in place of a missing database, and applies the later entries. Until then, the copy is unavailable.
     /// </summary>
-    /// <param name="name">The database.</param>
     /// <param name="closedFile">The copy. It is moved.</param>
     /// <param name="tryCatchUp">Applies the skipped entries that the copy lacks; false if it cannot.</param>
     /// <returns>Whether the database is usable and on disk. If not, the copy is deleted.</returns>

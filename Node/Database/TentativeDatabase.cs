@@ -19,7 +19,6 @@ internal sealed class TentativeDatabase : IDisposable
     private int _userCount = 1;
 
     /// <summary>Opens a copy, and deletes its directory when it is no longer used.</summary>
-    /// <param name="name">The database.</param>
     /// <param name="path">A page-by-page copy of it, alone in its directory.</param>
     /// <exception cref="StorageFailedException">It cannot be opened.</exception>
     public TentativeDatabase(string name, string path, DatabaseOptions options, bool foreignKeys)
@@ -31,13 +30,11 @@ internal sealed class TentativeDatabase : IDisposable
     /// <summary>The last log entry that changed the database before it was copied.</summary>
     public long CopiedIndex { get; }
 
-    /// <summary>The path of its file.</summary>
     public string Path => Writer.Path;
 
     private DatabaseWriter Writer => _database.Writer;
 
     /// <summary>Executes the waiting writes of the outbox. Omits those that the copy already has, and those that fail.</summary>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
     /// <exception cref="StorageFailedException">The storage failed; the copy cannot be used.</exception>
     public void Replay(IEnumerable<(WriteCommand Write, TimeSpan Limit)> writes, CancellationToken cancellationToken)
     {
@@ -52,7 +49,6 @@ internal sealed class TentativeDatabase : IDisposable
 
     /// <summary>Executes a new write. It is committed only if the caller keeps it.</summary>
     /// <param name="write">The write, with the time in its <see cref="WriteCommand.Offline"/>.</param>
-    /// <param name="limit">Its time limit.</param>
     /// <param name="keep">
     /// Called if the write has succeeded. Rowids that are not keys are left out of the results, because they may change.
     /// </param>

@@ -160,7 +160,6 @@ internal sealed unsafe class Connection : IDisposable
         }
     }
 
-    /// <summary>The SQLite library of this connection.</summary>
     public SqliteLibrary Library { get; }
 
     /// <summary>The functions of that library.</summary>
@@ -172,7 +171,6 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>The account of the file's disk.</summary>
     public DiskAccount Disk { get; }
 
-    /// <summary>The runtime of the file's node.</summary>
     public NodeRuntime Runtime => Disk.Runtime;
 
     /// <summary>On a writer, tracks how much the connection has written.</summary>
@@ -281,7 +279,6 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>Frees the cached pages that are not in use.</summary>
     public void ReleaseCache() => _ = Sqlite.sqlite3_db_release_memory(_handle);
 
-    /// <summary>Whether triggers are executed.</summary>
     public void EnableTriggers(bool isOn) => Configure(SqliteConfig.Triggers, isOn ? 1 : 0);
 
     /// <summary>Sets whether <c>ALTER TABLE ... RENAME TO</c> leaves triggers and views unchanged.</summary>
@@ -290,7 +287,6 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>Sets whether foreign keys are checked only at the end of a transaction. Turning it off discards known violations.</summary>
     public void DeferForeignKeys(bool isOn) => RunInternal(isOn ? "PRAGMA defer_foreign_keys = ON" : "PRAGMA defer_foreign_keys = OFF");
 
-    /// <summary>Whether a deferred foreign key is violated.</summary>
     public bool HasForeignKeyViolation => ReadStatus(StatusDeferredForeignKeys) != 0;
 
     /// <summary>
@@ -336,7 +332,6 @@ internal sealed unsafe class Connection : IDisposable
     /// <param name="library">The SQLite to use; null for the bundled one. All connections to a file must use the same.</param>
     /// <param name="foreignKeys">Whether the database enforces foreign keys; the result of <c>PRAGMA foreign_keys</c>.</param>
     /// <param name="clientBusyTimeout">See <see cref="ClientBusyTimeoutMs"/>.</param>
-    /// <param name="extensions">The extensions to load.</param>
     /// <exception cref="StorageFailedException">The file does not exist or cannot be opened.</exception>
     public static Connection OpenReader(
         string path,

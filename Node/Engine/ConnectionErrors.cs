@@ -65,7 +65,6 @@ internal sealed unsafe class ConnectionErrors(Sqlite3 sqlite, string path)
         }
     }
 
-    /// <summary>Throws the <see cref="CallbackError"/>, if there is one.</summary>
     public void ThrowIfCallbackFailed()
     {
         (var error, CallbackError) = (CallbackError, null);

@@ -27,7 +27,6 @@ internal sealed class DatabaseList
     /// <summary>The databases of which this node has no file.</summary>
     public ImmutableSortedDictionary<string, MissingFile> Missing => Volatile.Read(ref _missing);
 
-    /// <summary>The names, sorted.</summary>
     public ImmutableSortedSet<string> Names => _names;
 
     /// <summary>The names, and <see cref="DatabaseName.Cluster"/>.</summary>
@@ -36,7 +35,6 @@ internal sealed class DatabaseList
     /// <summary>Whether a name is one of <see cref="Files"/>.</summary>
     public bool HasFile(string name) => name == DatabaseName.Cluster || _names.Contains(name);
 
-    /// <summary>Whether a database enforces foreign keys.</summary>
     public bool HasForeignKeys(string name) => !_withoutForeignKeys.Contains(name);
 
     /// <inheritdoc cref="RegisteredDatabase.Created"/>
@@ -51,7 +49,6 @@ internal sealed class DatabaseList
     /// Like <see cref="IsReplacedAfter"/>, but also true if the database has changed since and this node cannot tell how, because it does
     /// not know about restores from before its start or its last snapshot. Thread safe.
     /// </summary>
-    /// <param name="name">The database.</param>
     /// <param name="index">An entry that this node has applied.</param>
     public bool MayBeReplacedAfter(string name, long index) =>
         IsReplacedAfter(name, index) || (PositionOf(name) > index && Interlocked.Read(ref _resetAt) > index);
@@ -63,10 +60,8 @@ internal sealed class DatabaseList
     public bool IsSettledAfter(string name, long index) =>
         !HasFile(name) || MayBeReplacedAfter(name, index) || _repaired.GetValueOrDefault(name) > index;
 
-    /// <summary>Notes that an entry has repaired a database.</summary>
     public void SetRepaired(string name, long index) => _repaired[name] = index;
 
-    /// <summary>Notes that an entry has restored a database.</summary>
     public void SetRestored(string name, long index) => _restored[name] = index;
 
     /// <summary>The last entry that a file is known to include, or that a missing file would include if it existed.</summary>
@@ -90,7 +85,6 @@ internal sealed class DatabaseList
         _synced.Where(file => HasFile(file.Key)).OrderBy(file => file.Key, StringComparer.Ordinal).ToDictionary();
 
     /// <summary>Replaces the list with the stored list, and forgets all positions.</summary>
-    /// <param name="databases">The stored list.</param>
     /// <param name="index">The last entry of the cluster's file.</param>
     public void Reset(IReadOnlyList<RegisteredDatabase> databases, long index)
     {
@@ -115,10 +109,8 @@ internal sealed class DatabaseList
         }
     }
 
-    /// <summary>Adds a new database.</summary>
     public void Add(string name) => _names = _names.Add(name);
 
-    /// <summary>Removes a dropped database.</summary>
     public void Remove(string name)
     {
         _names = _names.Remove(name);

@@ -104,7 +104,6 @@ internal sealed record DatabaseOptions
     /// <summary>The threads that only compile statements, mostly writes, which must not wait for queries.</summary>
     internal ReaderThreads CompilerThreads { get; private init; } = CreateCompilerThreads(DefaultReaderCount);
 
-    /// <summary>Default timeout of a client's request.</summary>
     public static readonly TimeSpan DefaultRequestTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>

@@ -12,7 +12,6 @@ internal static class InternalSchema
     /// <summary>The size of a row in <c>_distdb_requests</c>.</summary>
     public const string RequestBytes = "length(CAST(key AS BLOB)) + length(results)";
 
-    /// <summary>Creates the table of idempotency keys.</summary>
     public const string CreateRequests = """
         CREATE TABLE IF NOT EXISTS _distdb_requests(
             key TEXT PRIMARY KEY,

@@ -8,7 +8,6 @@ namespace DistDb.Node.Engine;
 /// a <see cref="MemoryReservation"/> and is rejected if it would exceed the limit or its token's share, so that the others can finish.
 /// Thread safe.
 /// </summary>
-/// <param name="bytesMax">The limit in bytes.</param>
 /// <param name="freeBytes">
 /// The bytes of each reservation that do not count towards the limit. Their total is bounded by the limits on the number of requests and
 /// transactions.
@@ -43,7 +42,6 @@ internal sealed class MemoryBudget(long bytesMax, long freeBytes = 0)
     public static Failure ExhaustedByResult { get; } =
         ExhaustedBut("The statement had no effect; run it again in a moment, or return fewer rows.");
 
-    /// <summary>The limit in bytes.</summary>
     public long BytesMax { get; } = bytesMax;
 
     /// <summary>The bytes of each reservation that do not count.</summary>

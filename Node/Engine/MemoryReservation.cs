@@ -10,7 +10,6 @@ internal sealed class MemoryReservation : IDisposable
     /// <summary>The client that the reservation is charged to; see <see cref="Commands.SharedLimit.ShareOf"/>.</summary>
     public string? Share { get; }
 
-    /// <summary>The reserved bytes.</summary>
     public long Bytes { get; private set; }
 
     /// <summary>The limit of the whole budget in bytes.</summary>
@@ -23,7 +22,6 @@ internal sealed class MemoryReservation : IDisposable
     /// <summary>Like <see cref="TryGrow"/>, for the result of a read. It leaves <see cref="MemoryBudget.WriteBytes"/> to writes.</summary>
     public bool TryGrowForRead(long bytes) => IsWithinHalf(bytes) && TryResize(Bytes + bytes, _budget.WriteBytes);
 
-    /// <summary>Releases some of the reserved bytes.</summary>
     public void Shrink(long bytes) => _ = TryResize(Bytes - bytes);
 
     /// <summary>

@@ -21,13 +21,11 @@ internal sealed class ReaderThreads(int countMax, int ownMax)
     private readonly LinkedList<Line> _turns = [];
     private int _count;
 
-    /// <summary>The maximum number of threads.</summary>
     public int CountMax => countMax;
 
     /// <summary>Waits until the caller may read on its thread.</summary>
     /// <param name="share">The token, or for clients without a share the database.</param>
     /// <param name="limit">Maximum time to wait, or <see cref="Timeout.InfiniteTimeSpan"/>.</param>
-    /// <param name="runtime">The runtime of the caller's node.</param>
     /// <returns>Null if the time limit is reached.</returns>
     /// <exception cref="OperationCanceledException">Cancelled while it waits.</exception>
     public ValueTask<Slot?> EnterAsync(string share, TimeSpan limit, NodeRuntime runtime, CancellationToken cancellationToken)

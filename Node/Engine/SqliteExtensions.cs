@@ -35,7 +35,6 @@ internal sealed class SqliteExtensions
 
     private SqliteExtensions() { }
 
-    /// <summary>No extensions.</summary>
     public static SqliteExtensions None { get; } = new();
 
     /// <summary>Each file's name and the beginning of its SHA-256, such as <c>vec0 5f1c07d2a9e34b60</c>; empty if there is none.</summary>
@@ -82,7 +81,6 @@ internal sealed class SqliteExtensions
         );
     }
 
-    /// <summary>Whether an extension has this virtual table module.</summary>
     internal bool HasModule(string name) => _modules.Contains(name);
 
     /// <summary>Whether the result of an extension's function may differ between nodes.</summary>

@@ -122,7 +122,6 @@ internal sealed unsafe class SqliteLibrary
     /// <summary>Its compile options, such as <c>ENABLE_FTS5</c>.</summary>
     public IReadOnlySet<string> CompileOptions { get; }
 
-    /// <summary>Its functions.</summary>
     internal Sqlite3 Api { get; }
 
     /// <summary>A handle to this object for callbacks; never freed.</summary>

@@ -16,7 +16,6 @@ namespace DistDb.Node.Engine;
 /// For queries: the share of <see cref="DatabaseOptions.QueryMemory"/>. Null for the writer, because there is only one, and queries must
 /// not cause it to fail.
 /// </param>
-/// <param name="time">The clock.</param>
 internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
 {
     /// <summary>
@@ -231,8 +230,6 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
     /// stores each page at most once, and a database that exceeds its limit must still be able to delete rows.
     /// </summary>
     /// <param name="bytes">The bytes by which the journal grows.</param>
-    /// <param name="fileBytes">Its new size.</param>
-    /// <param name="disk">Its disk.</param>
     public bool TryGrowJournal(long bytes, long fileBytes, DiskAccount disk) =>
         bytes == 0 || FitsTemporary(fileBytes - (_journalBytes += bytes) - disk.Scale(FreeJournalBytes));
 

@@ -10,7 +10,6 @@ namespace DistDb.Node.Engine;
 /// must stop instead of treating the statement as done or failed. The only exception to this rule is <see cref="IsDiskFull"/>.
 /// </summary>
 /// <param name="message">The message for operators, as sentences.</param>
-/// <param name="sqliteCode">SQLite's extended result code.</param>
 /// <param name="reason">SQLite's own message; null if the message above contains it.</param>
 /// <param name="isDamage">Whether the file is known to be damaged, regardless of the code.</param>
 /// <param name="refusal">The cause, if the disk had no room.</param>
@@ -23,7 +22,6 @@ internal sealed class StorageFailedException(
 ) : Exception(message, refusal)
 {
     /// <summary>Creates the exception for an operation that ran out of disk space.</summary>
-    /// <param name="refusal">The cause.</param>
     /// <param name="what">What has failed, as a sentence.</param>
     public StorageFailedException(DiskFullException refusal, string what)
         : this($"{what} {refusal.Message} Committed data is kept; free disk space.", SqliteErrors.Full, refusal.Message, false, refusal) { }

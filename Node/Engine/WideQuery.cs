@@ -10,7 +10,6 @@ internal sealed class WideQuery : IDisposable
     private readonly int _partColumnCount;
 
     /// <param name="connection">Must be in a transaction if there may be other writers.</param>
-    /// <param name="columns">The expressions to select.</param>
     /// <param name="source">The rest of the query, from <c>FROM</c> on; its order must not depend on the columns.</param>
     public WideQuery(Connection connection, IReadOnlyList<string> columns, string source)
     {

@@ -36,7 +36,6 @@ internal sealed partial class NodeFiles : IDisposable
     /// <summary>The account of the directory's disk.</summary>
     public DiskAccount Disk { get; }
 
-    /// <summary>The current size of the files.</summary>
     public StorageView Measure(RaftStorage log, DatabaseSet databases)
     {
         var wals = databases.WalByteCounts;

@@ -8,7 +8,6 @@ namespace DistDb.Node.Host;
 /// <summary>The location of a node, its files and the other nodes, as set on the command line.</summary>
 /// <param name="NodeCount">The number of nodes, excluding node 0.</param>
 /// <param name="Host">The address to listen on: <c>localhost</c> or an IP address.</param>
-/// <param name="Port">The port to listen on.</param>
 /// <param name="DataFolder">The directory that contains <c>node-&lt;id&gt;</c>.</param>
 /// <param name="Addresses">The URLs of all nodes, including this one, except those that must be discovered.</param>
 /// <param name="GivenAddresses">The URLs specified in <c>--peers</c>, which may include other nodes.</param>

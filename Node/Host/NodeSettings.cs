@@ -38,25 +38,20 @@ internal sealed record NodeSettings
     /// <summary>This node's certificate, if any, and the CA that it trusts for other nodes.</summary>
     public TlsMaterial Tls { get; init; } = TlsMaterial.None;
 
-    /// <summary>The limits of the HTTP API.</summary>
     public HttpLimits Http { get; init; } = new();
 
     /// <summary>Times and limits of replication, including the request timeout.</summary>
     public ReplicationOptions Replication { get; init; } = new();
 
-    /// <summary>The settings of the databases.</summary>
     public DatabaseOptions Database { get; init; } = new();
 
-    /// <summary>Scheduled backups; null for none.</summary>
     public BackupScheduleOptions? Backups { get; init; }
 
-    /// <summary>The log archive; null for none.</summary>
     public LogArchiveOptions? Archive { get; init; }
 
     /// <summary>The backup from which a new cluster starts; null for none.</summary>
     public ClusterRestoreOptions? Restore { get; init; }
 
-    /// <summary>The log format.</summary>
     public required LogFormat LogFormat { get; init; }
 
     /// <summary>The lowest level that is logged.</summary>

@@ -13,7 +13,6 @@ internal sealed class OffsetTimeProvider(string path) : TimeProvider
     /// <summary>Short enough for tests, and long enough to cost almost nothing.</summary>
     public const int ReadIntervalMs = 100;
 
-    /// <summary>The file with the offset.</summary>
     public string OffsetFile { get; } = path;
 
     private readonly Lock _lock = new();

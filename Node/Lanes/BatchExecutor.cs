@@ -26,7 +26,6 @@ namespace DistDb.Node.Lanes;
 /// </summary>
 /// <param name="disks">Scales the limits that an entry records to the size of the disk.</param>
 /// <param name="send">Sends a message to a node, which may be this one.</param>
-/// <param name="stopped">Cancelled when the node stops.</param>
 internal sealed class BatchExecutor(
     DatabaseSet databases,
     RaftLoop raft,
@@ -338,8 +337,6 @@ internal sealed class BatchExecutor(
     }
 
     /// <summary>Executes a write, and adds its outcome to the batch.</summary>
-    /// <param name="write">The write.</param>
-    /// <param name="run">Its batch.</param>
     /// <param name="urgent">The earliest deadline in the batch. No write of the batch can be answered while another one is running.</param>
     /// <returns>False if the write was interrupted to keep that deadline, and must be executed alone.</returns>
     private bool TryExecute(QueuedWrite write, BatchRun run, Deadline urgent)
@@ -583,7 +580,6 @@ internal sealed class BatchExecutor(
     }
 
     /// <summary>Answers the writes of a batch that are not in its entry.</summary>
-    /// <param name="batch">The batch.</param>
     /// <param name="indexOf">Returns the entry of a duplicate's first attempt, which may be in this batch.</param>
     private void AnswerUnlogged(ExecutedBatch batch, Func<long, LogIndex> indexOf)
     {

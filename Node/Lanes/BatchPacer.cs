@@ -30,7 +30,6 @@ internal sealed class BatchPacer(TimeProvider time)
     private int _pausedCount;
 
     /// <summary>Notes that a batch was committed.</summary>
-    /// <param name="writeCount">The number of its writes.</param>
     /// <param name="waitingCount">The number of writes that waited for the next batch before its clients were answered.</param>
     /// <param name="duration">The time from its execution to its commit.</param>
     public void Committed(int writeCount, int waitingCount, TimeSpan duration)
@@ -49,7 +48,6 @@ internal sealed class BatchPacer(TimeProvider time)
     }
 
     /// <summary>Returns how long the next batch should wait for more writes; zero if it should begin now.</summary>
-    /// <param name="waitingCount">The number of waiting writes.</param>
     public TimeSpan DelayOf(int waitingCount) =>
         _expectedCount <= Math.Max(waitingCount, 1) ? TimeSpan.Zero : new(Math.Max(0, (_delay - time.GetElapsedTime(_committedAt)).Ticks));
 }

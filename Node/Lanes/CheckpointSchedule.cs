@@ -13,7 +13,6 @@ namespace DistDb.Node.Lanes;
 /// <param name="changedMax">How many files may change between two checkpoints.</param>
 /// <param name="exists">Returns whether a file exists, without taking a lock.</param>
 /// <param name="disk">The disk that holds the log. On a small disk, the log is allowed to grow less.</param>
-/// <param name="time">The clock.</param>
 internal sealed class CheckpointSchedule(LogOptions log, int changedMax, Func<string, bool> exists, DiskAccount disk, TimeProvider time)
 {
     /// <summary>An idle node syncs its files if more than this many have changed.</summary>
@@ -62,7 +61,6 @@ internal sealed class CheckpointSchedule(LogOptions log, int changedMax, Func<st
 
     /// <summary>Begins a checkpoint if one is due.</summary>
     /// <param name="applied">The last entry that has been applied to all files.</param>
-    /// <param name="logBytes">The size of the entries in the log.</param>
     /// <param name="tailBytes">The size to which the log is truncated.</param>
     public void Sweep(LogIndex applied, long logBytes, long tailBytes)
     {

@@ -12,7 +12,6 @@ namespace DistDb.Node.Lanes;
 /// Takes read snapshots of this node's database files that are all as of the same log entry. It waits for slow lanes to reach that entry,
 /// but it never stops a lane, so writes continue. Thread safe.
 /// </summary>
-/// <param name="waitMax">The maximum time to wait for lanes.</param>
 internal sealed class ContentPinner(
     DatabaseSet databases,
     WriteScheduler scheduler,
@@ -29,7 +28,6 @@ internal sealed class ContentPinner(
     /// <param name="minIndex">An entry that the snapshot must include, even if this node does not know it yet.</param>
     /// <param name="atEntry">Called once or more while no lane can pass the snapshot's entry. It must be quick.</param>
     /// <returns>Null if this node is too far behind, or its files are being replaced.</returns>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public async Task<PinnedDatabases?> PinAsync(
         string? name,
         LogIndex minIndex,

@@ -85,7 +85,6 @@ internal sealed class LogTraffic(TimeProvider time)
     /// <summary>Whether more entries are likely to follow at once.</summary>
     public bool IsBusy => _countSincePause >= BusyCountMin && time.GetElapsedTime(_lastAt) < Pause;
 
-    /// <summary>Counts an entry.</summary>
     public void Add(Entry entry)
     {
         _countSincePause = time.GetElapsedTime(_lastAt) < Pause ? _countSincePause + 1 : 1;

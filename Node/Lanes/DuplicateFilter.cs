@@ -27,12 +27,10 @@ internal sealed class DuplicateFilter
     }
 
     /// <summary>Notes that an attempt has arrived.</summary>
-    /// <param name="id">The write.</param>
     /// <param name="oldestPending">The sequence number of the node's oldest write that still needs an answer.</param>
     /// <param name="verdict">The earlier error, if the write was rejected before.</param>
     /// <param name="predecessor">The sender's last pending detached write to this database; 0 for none, null if unordered.</param>
     /// <param name="isDetached">Whether the write is detached, and so must not run after later writes to its database.</param>
-    /// <param name="database">Its database.</param>
     public Arrival Arrive(
         WriteId id,
         long oldestPending,

@@ -25,8 +25,6 @@ internal sealed class EarlyWrites(TimeProvider time)
     }
 
     /// <summary>Releases a node's writes to a database in order, up to the first that is still early. Drops expired writes.</summary>
-    /// <param name="node">The node.</param>
-    /// <param name="database">The database.</param>
     /// <param name="tryAdd">Receives a write; returns false if it is still early.</param>
     public void Release(int node, string database, Func<ForwardedWrite, bool> tryAdd)
     {
@@ -54,10 +52,8 @@ internal sealed class EarlyWrites(TimeProvider time)
         }
     }
 
-    /// <summary>Whether any write of a node is held.</summary>
     public bool Contains(int node) => _origins.ContainsKey(node);
 
-    /// <summary>Drops all writes.</summary>
     public void Clear() => _origins.Clear();
 
     private sealed record Origin(ulong Incarnation, SortedDictionary<long, (ForwardedWrite Write, Deadline Deadline)> Writes);

@@ -219,7 +219,6 @@ internal sealed partial class EntryApplier(
         { }
     }
 
-    /// <summary>Reads one entry from the log.</summary>
     public Entry Read(LogIndex index) => log.Read(index, index, bytesMax: 0)[0];
 
     private void Record(IEnumerable<Entry> entries) =>

@@ -5,7 +5,6 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Lanes;
 
 /// <summary>The writes that the leader executes for one log entry, and their outcomes.</summary>
-/// <param name="scope">The entry's lanes.</param>
 /// <param name="term">The leader's term.</param>
 /// <param name="begunAt">When the execution began, as a timestamp.</param>
 internal sealed class ExecutedBatch(EntryScope scope, Term term, long begunAt)

@@ -7,7 +7,6 @@ namespace DistDb.Node.Lanes;
 internal interface IArchiveRoom
 {
     /// <summary>On the leader, counts a write that is about to be proposed.</summary>
-    /// <param name="logBytes">The size of its statements.</param>
     /// <param name="use"><see cref="DiskUse.Cleanup"/> if it only deletes.</param>
     /// <param name="follower">See <see cref="DiskMonitor.FollowerRoom"/>.</param>
     /// <returns>Why the write must be refused, or null.</returns>

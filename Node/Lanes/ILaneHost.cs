@@ -12,10 +12,8 @@ internal interface ILaneHost
     /// <summary>Whether the cluster has no id yet, which a leader must propose.</summary>
     bool IsUnformed { get; }
 
-    /// <summary>The names of all databases.</summary>
     IReadOnlySet<string> Databases { get; }
 
-    /// <summary>Whether a database is under an <see cref="Alarm"/>.</summary>
     bool HasAlarm(string database);
 
     /// <summary>Whether a client of this node waits for the next changes of a database.</summary>

@@ -59,7 +59,6 @@ internal sealed class LaneSet
     /// <summary>The last entry that all lanes have applied, or have deferred on purpose.</summary>
     public LogIndex Reached => FindApplied(Dispatched, Lagging);
 
-    /// <summary>A lane, which is created if necessary.</summary>
     public Lane this[string name] => Find(name) ?? (_lanes[name] = new(name, _time));
 
     public Lane? Find(string name) => _lanes.GetValueOrDefault(name);

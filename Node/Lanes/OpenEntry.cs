@@ -28,7 +28,6 @@ internal enum EntryStage
 /// follower's replay. If several replayed entries share one SQLite commit, the last of them represents all. Only the
 /// <see cref="WriteScheduler"/> changes the stage of an open entry.
 /// </summary>
-/// <param name="scope">The lanes that the entry needs.</param>
 /// <param name="index">The entry's log index; zero for a proposal.</param>
 /// <param name="term">The entry's term. If the committed log has another term at that index, it contains a different entry.</param>
 /// <param name="own">The results of the entry's writes that clients of this node are waiting for, in order.</param>

@@ -219,7 +219,6 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         );
 
     /// <summary>Reports that an entry of this term is committed. Reports may arrive in any order.</summary>
-    /// <param name="term">The term.</param>
     /// <param name="behind">
     /// The lanes that may still have entries of earlier terms. All other lanes have already reported those entries through
     /// <see cref="Applied"/>.
@@ -703,7 +702,6 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
                 }
         );
 
-    /// <summary>The pending writes of a lane.</summary>
     private sealed class LaneWrites
     {
         public int Count { get; set; }

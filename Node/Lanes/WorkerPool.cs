@@ -52,7 +52,6 @@ internal sealed class Worker(Action wake)
 /// </summary>
 /// <param name="parallelMax">The number of short steps that may run at once.</param>
 /// <param name="start">Starts another worker. The first worker is started outside the pool.</param>
-/// <param name="time">The clock.</param>
 internal sealed class WorkerPool(int parallelMax, Action start, TimeProvider time)
 {
     /// <summary>Steps also wait for the disk, so even a small machine runs this many at once.</summary>
@@ -114,7 +113,6 @@ internal sealed class WorkerPool(int parallelMax, Action start, TimeProvider tim
     }
 
     /// <summary>Decides whether a worker that has nothing to do sleeps or exits.</summary>
-    /// <param name="worker">The worker.</param>
     /// <param name="dueIn">When a pacer's delay ends; null if there is none.</param>
     /// <param name="isStopping">Whether the node stops.</param>
     public WriteStep Rest(Worker worker, TimeSpan? dueIn, bool isStopping)

@@ -16,8 +16,6 @@ namespace DistDb.Node.Lanes;
 /// Until it releases the lock, only its commit leaves the queue. Operations may run in any order.
 /// </para>
 /// </summary>
-/// <param name="options">The limits.</param>
-/// <param name="time">The clock.</param>
 /// <param name="dropped">Called with each write that is dropped because its term has ended. It is not in the log.</param>
 internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action<WriteId, Term> dropped)
 {
@@ -223,9 +221,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
     }
 
     /// <summary>Takes a lane's oldest writes that fit into one batch. Takes none if this node is not the leader of the term.</summary>
-    /// <param name="name">The lane.</param>
     /// <param name="operation">The id of the single operation to take; null to take the next writes.</param>
-    /// <param name="term">The term of the batch.</param>
     /// <param name="running">Lets operators see and cancel the writes until <see cref="EndRun"/>; or null.</param>
     public List<QueuedWrite> Take(string name, WriteId? operation, Term term, RunningBatch? running = null)
     {

@@ -65,7 +65,6 @@ internal sealed class WriteScheduler
 
     /// <summary>Creates a scheduler that has no content until <see cref="Restart"/>.</summary>
     /// <param name="queue">The writes that wait at the leader.</param>
-    /// <param name="pending">The writes of this node's clients.</param>
     /// <param name="position">The replica's position, which the scheduler advances.</param>
     /// <param name="health">Decides whether writes may be executed and answered.</param>
     /// <param name="resumptions">Holds back the writes of clients while a new leader waits for transactions.</param>
@@ -73,7 +72,6 @@ internal sealed class WriteScheduler
     /// <param name="checkpoints">From now on, only the scheduler may use it.</param>
     /// <param name="host">Provides the node's state.</param>
     /// <param name="parallelMax">The number of short steps that may run at once.</param>
-    /// <param name="time">The clock.</param>
     public WriteScheduler(
         WriteQueue queue,
         PendingWrites pending,
@@ -186,7 +184,6 @@ internal sealed class WriteScheduler
     }
 
     /// <summary>Reports that an interactive transaction is waiting for the write lock, has a request, or has ended.</summary>
-    /// <param name="database">Its database.</param>
     /// <param name="hasWork">Whether it needs <see cref="WriteStep.Transact"/>.</param>
     public void TransactionChanged(string database, bool hasWork)
     {
@@ -232,7 +229,6 @@ internal sealed class WriteScheduler
     }
 
     /// <summary>The Raft core has appended the proposal of an entry, and has not committed it yet.</summary>
-    /// <param name="entry">The entry.</param>
     /// <param name="index">Its position in the log; null if it was rejected.</param>
     public void Proposed(OpenEntry entry, LogIndex? index)
     {
@@ -384,7 +380,6 @@ internal sealed class WriteScheduler
     }
 
     /// <summary>Begins the work that is due, and ends the writes that have timed out. Called every few dozen milliseconds.</summary>
-    /// <param name="logBytes">The size of the entries in the log.</param>
     /// <param name="isStalled">Whether entries are waiting for disk space. If so, writes get no extra time beyond their limits.</param>
     /// <param name="tailBytes">The size to which the log is truncated.</param>
     /// <returns>The answers to send.</returns>
@@ -598,7 +593,6 @@ internal sealed class WriteScheduler
     }
 
     /// <summary>A step of a compaction has ended.</summary>
-    /// <param name="worker">Its worker.</param>
     /// <param name="isBusy">Whether the step found work to do.</param>
     public void Compacted(Worker worker, bool isBusy)
     {
@@ -687,7 +681,6 @@ internal sealed class WriteScheduler
     }
 
     /// <summary>A lane's next step, or null.</summary>
-    /// <param name="lane">The lane.</param>
     /// <param name="mayExecute">Whether this node may execute new writes in it.</param>
     /// <param name="isWaiting">Whether the lane has work that is waiting for something outside the lane.</param>
     private WriteStep? StepOf(Lane lane, bool mayExecute, out bool isWaiting)
@@ -794,7 +787,6 @@ internal sealed class WriteScheduler
         return (isReplaced || isAbandoned) && !_isStopping ? new WriteStep.RollBack(open) : null;
     }
 
-    /// <summary>Assigns a step and its lanes to a worker.</summary>
     private void Begin(Worker worker, WriteStep step)
     {
         Invariant.Check(step.Scope is null || _lanes.IsUnheld(step.Scope), "a lane has at most one worker");

@@ -16,7 +16,6 @@ internal enum EntryKind : byte
 }
 
 /// <summary>A log entry. Once it is committed, its term and index identify it permanently.</summary>
-/// <param name="Index">Its position in the log.</param>
 /// <param name="Term">The term of the leader that created it.</param>
 /// <param name="Kind">The kind of <paramref name="Data"/>.</param>
 /// <param name="Data">The content; must not be modified.</param>

@@ -31,9 +31,7 @@ internal sealed class LeaseHolders(TimeSpan earlierEndAt)
     public LogIndex OnMajority { get; private set; }
 
     /// <summary>Grants or extends a follower's lease, unless the follower delays commits.</summary>
-    /// <param name="follower">The follower.</param>
     /// <param name="lag">The number of committed entries that it has not confirmed.</param>
-    /// <param name="now">The time.</param>
     public bool TryGrant(NodeId follower, long lag, TimeSpan now)
     {
         var holder = _holders.GetValueOrDefault(follower) ?? (_holders[follower] = new());
@@ -51,7 +49,6 @@ internal sealed class LeaseHolders(TimeSpan earlierEndAt)
     /// <summary>Returns how much of what a majority has may be committed now.</summary>
     /// <param name="reached">The last entry that a majority has.</param>
     /// <param name="progress">What each follower has. A holder that was removed from the cluster may be missing, and still reads.</param>
-    /// <param name="now">The time.</param>
     public LogIndex Limit(LogIndex reached, IReadOnlyDictionary<NodeId, Progress> progress, TimeSpan now)
     {
         var limit = now < earlierEndAt ? LogIndex.Zero : reached;

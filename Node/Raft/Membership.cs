@@ -46,7 +46,6 @@ internal sealed class Membership : IEquatable<Membership>
     public static Membership OfVoters(IEnumerable<NodeId> voters) =>
         new(voters.Select(v => new Member(v, IsVoter: true, LogId: 0, Address: "")));
 
-    /// <summary>The member with this id, or null.</summary>
     public Member? Find(NodeId id) => _members.GetValueOrDefault(id);
 
     public bool IsVoter(NodeId id) => Find(id) is { IsVoter: true };

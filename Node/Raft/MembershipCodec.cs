@@ -79,7 +79,6 @@ internal static class MembershipCodec
         }
     }
 
-    /// <summary>Whether <see cref="Decode"/> can read the bytes.</summary>
     public static bool CanDecode(ReadOnlySpan<byte> bytes)
     {
         try

@@ -9,8 +9,6 @@ internal abstract record Message(NodeId From, NodeId To, Term Term);
 internal abstract record Answer(NodeId From, NodeId To, Term Term, ulong LogId) : Message(From, To, Term);
 
 /// <summary>A candidate requests a vote (Raft §5.2).</summary>
-/// <param name="LastLogIndex">The index of the candidate's last entry.</param>
-/// <param name="LastLogTerm">The term of that entry.</param>
 /// <param name="IsTransfer">Whether the leader requested this election. If so, voters need not wait for the leader's timeout (thesis
 /// §3.10).</param>
 internal sealed record RequestVote(NodeId From, NodeId To, Term Term, LogIndex LastLogIndex, Term LastLogTerm, bool IsTransfer)
@@ -18,7 +16,6 @@ internal sealed record RequestVote(NodeId From, NodeId To, Term Term, LogIndex L
 
 /// <summary>The response to <see cref="RequestVote"/>.</summary>
 /// <param name="CommitIndex">The last entry that the voter knows to be committed. A candidate without it must not become leader.</param>
-/// <param name="CommitTerm">The term of that entry.</param>
 internal sealed record RequestVoteResponse(
     NodeId From,
     NodeId To,
@@ -42,7 +39,6 @@ internal sealed record PreVoteResponse(NodeId From, NodeId To, Term Term, ulong 
 /// <param name="PrevLogIndex">The position before the first of <paramref name="Entries"/>.</param>
 /// <param name="PrevLogTerm">The term at that position in the leader's log.</param>
 /// <param name="Entries">In order, without gaps.</param>
-/// <param name="LeaderCommit">The leader's commit index.</param>
 /// <param name="ReadRound">The leader's newest read round, returned in the response; 0 before the first.</param>
 /// <param name="WantsAnswer">False if the message only reports a new commit index. The follower then responds only if its log does not
 /// match. With the writes of a single client, this applies to every second message.</param>

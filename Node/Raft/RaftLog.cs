@@ -8,7 +8,6 @@ internal sealed class RaftLog(ILogStore store, Membership initial)
 {
     private readonly List<Entry> _unstable = [];
 
-    /// <summary>The configurations in this log.</summary>
     public MembershipHistory Memberships { get; } = new(store, initial);
 
     /// <summary>Entries that are not on disk yet.</summary>
@@ -32,7 +31,6 @@ internal sealed class RaftLog(ILogStore store, Membership initial)
         return _unstable.Count > 0 && index >= _unstable[0].Index ? _unstable[(int)(index - _unstable[0].Index)].Term : store.TermAt(index);
     }
 
-    /// <summary>Appends an entry.</summary>
     public void Append(Entry entry)
     {
         Invariant.Check(entry.Index == LastIndex.Next, "entries are appended without gaps");

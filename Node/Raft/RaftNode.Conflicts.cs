@@ -71,5 +71,4 @@ internal sealed partial class RaftNode
 
 /// <summary>The cluster and this node have committed different entries at the same index.</summary>
 /// <param name="Leader">The leader whose log contains the other entry.</param>
-/// <param name="Index">The index of the entry.</param>
 internal sealed record LogConflict(NodeId Leader, LogIndex Index);

@@ -42,7 +42,6 @@ internal sealed partial class RaftNode
     /// <param name="isVotingSuspended">Whether the log is new and it is not known yet whether the cluster is new as well; see
     /// <see cref="AllowVoting"/>.</param>
     /// <param name="hardState">The last written state, or default.</param>
-    /// <param name="store">The log on disk.</param>
     /// <param name="commitIndex">An index known to be committed, such as the last one that was applied durably; zero if none.</param>
     /// <param name="random">The only source of randomness, used for election timeouts and terms.</param>
     public RaftNode(
@@ -154,7 +153,6 @@ internal sealed partial class RaftNode
         }
     }
 
-    /// <summary>Processes a message from another node.</summary>
     public void Step(Message message)
     {
         CheckNotBusy();

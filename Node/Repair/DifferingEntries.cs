@@ -50,7 +50,6 @@ internal sealed partial class DifferingEntries(
     /// several entries shared the step, they are first applied one by one, to find the cause.
     /// </summary>
     /// <param name="worker">The worker that holds the lane. It has already rolled back.</param>
-    /// <param name="name">The database.</param>
     /// <param name="index">The last entry of the step.</param>
     /// <param name="error">The bug; or a wrong checksum, on the only node of a cluster.</param>
     public void OnBug(Worker worker, string name, LogIndex index, Exception error)
@@ -173,7 +172,6 @@ internal sealed partial class DifferingEntries(
     /// <param name="Writes">The writes that are not left out, with their positions in the entry.</param>
     private sealed record Attempt(List<(int Index, LoggedWrite Item)> Writes)
     {
-        /// <summary>The first difference, or null.</summary>
         public FileMark? Difference { get; set; }
 
         /// <summary>A clause that explains why clients get no result if the file is marked.</summary>

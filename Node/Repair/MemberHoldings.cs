@@ -66,7 +66,6 @@ internal sealed class MemberHoldings(
     /// deleting it, so the same rule applies as to this node's log.
     /// </summary>
     /// <param name="peer">The receiver.</param>
-    /// <param name="index">The snapshot's entry.</param>
     /// <returns>At most the snapshot's entry; null if this node may have deleted entries that the peer must keep.</returns>
     public LogIndex? FindBaseFor(NodeId peer, LogIndex index)
     {

@@ -39,7 +39,6 @@ internal sealed class LocalDatabases(DatabaseSet databases, AppliedState applied
     /// <summary>The names of the databases that have moved to another cluster, and have left only their address here.</summary>
     public IEnumerable<string> MovedNames => applied.Rules.Moves.Keys.Where(name => !databases.Names.Contains(name));
 
-    /// <summary>Whether a database is one of the <see cref="Names"/>.</summary>
     public bool Contains(string database) => !DatabaseName.IsStaging(database) && databases.Names.Contains(database);
 
     /// <summary>Size of a database file in bytes, without its write-ahead log.</summary>

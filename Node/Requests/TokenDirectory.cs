@@ -21,7 +21,6 @@ internal sealed partial class TokenDirectory(
     ILogger logger
 )
 {
-    /// <summary>The name of the initial token.</summary>
     private const string InitialTokenName = "initial";
 
     private Task? _initialToken;

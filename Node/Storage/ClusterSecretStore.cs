@@ -20,7 +20,6 @@ internal sealed partial class ClusterSecretStore(IReadOnlyList<byte[]> initial, 
     /// <summary>All accepted secrets; the first is this node's own. The same object until they change. Thread safe.</summary>
     public IReadOnlyList<byte[]> Current => _current;
 
-    /// <summary>Checks the file once.</summary>
     internal void Check()
     {
         try

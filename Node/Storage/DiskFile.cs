@@ -16,7 +16,6 @@ internal class DiskFile(string path) : IDisposable
 
     private readonly string _path = path;
 
-    /// <summary>The account of its disk.</summary>
     public DiskAccount Disk { get; } = DiskAccount.Of(path);
 
     /// <summary>Fills the buffer; false if the file ends first.</summary>

@@ -43,7 +43,6 @@ internal sealed class EntryCache(long bytesMax)
         _bytes = 0;
     }
 
-    /// <summary>Removes all entries up to an index.</summary>
     public void ForgetUpTo(LogIndex index)
     {
         while (_start < _entries.Count && _entries[_start].Index <= index)

@@ -22,7 +22,6 @@ internal readonly record struct LogRecord(LogState? State, IReadOnlyList<Entry> 
     private const byte NoState = 0;
     private const byte StateWithCommitIndex = 2;
 
-    /// <summary>The size of the encoded entries.</summary>
     public int EntriesBytes => Entries.Sum(e => EntryHeaderBytes + e.Data.Length);
 
     /// <summary>Reads the result of <see cref="Encode"/>, whose checksum was verified. The entries refer to the array.</summary>

@@ -4,7 +4,6 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Storage;
 
 /// <summary>Everything that a Raft log stores besides its entries.</summary>
-/// <param name="Node">The node that owns the log.</param>
 /// <param name="LogId">See <see cref="RaftStorage.LogId"/>.</param>
 /// <param name="ClusterId">Null if it is not known yet.</param>
 /// <param name="IsVotingSuspended">See <see cref="RaftStorage.IsVotingSuspended"/>.</param>
@@ -23,6 +22,5 @@ internal sealed record LogState(
     LogIndex CommitIndex = default
 )
 {
-    /// <summary>The state of a new, empty log.</summary>
     public static LogState Create(NodeId node, NodeRuntime runtime) => new(node, runtime.NextRandom() | 1);
 }

@@ -50,7 +50,6 @@ internal sealed class RaftStorage : ILogStore, IDisposable
         (_file, _contents) = Load(node);
     }
 
-    /// <summary>The account of its disk.</summary>
     public DiskAccount Disk { get; }
 
     /// <inheritdoc cref="LogHeader.Format"/>
@@ -207,7 +206,6 @@ internal sealed class RaftStorage : ILogStore, IDisposable
 
     /// <summary>Deletes old entries that exceed the configured size of the log and whose effects are durable in the databases.</summary>
     /// <param name="durable">Entries after this one are never deleted.</param>
-    /// <param name="tailEntriesMax">The number of entries to keep.</param>
     /// <param name="tailBytesMax">The size of the entries' data to keep, in bytes.</param>
     /// <exception cref="RaftStorageException">The disk failed.</exception>
     public void Trim(LogIndex durable, long tailEntriesMax, long tailBytesMax)
@@ -231,7 +229,6 @@ internal sealed class RaftStorage : ILogStore, IDisposable
     /// entry. On disk when this returns.
     /// </summary>
     /// <param name="index">The last entry included in the snapshot.</param>
-    /// <param name="term">The term of that entry.</param>
     /// <param name="membership">The newest configuration up to that entry; null if there is none.</param>
     /// <exception cref="RaftStorageException">The disk failed.</exception>
     public void InstallBase(LogIndex index, Term term, Membership? membership)

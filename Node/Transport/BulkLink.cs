@@ -7,7 +7,6 @@ namespace DistDb.Node.Transport;
 /// The second connection of a <see cref="PeerLink"/>, for bulky messages, which would delay heartbeats on the first. It is opened for the
 /// first such message, and ends with the first connection. If it fails, its messages are dropped, and the next one opens another.
 /// </summary>
-/// <param name="connect">Opens and authenticates a connection.</param>
 /// <param name="reportProblem">Called with the reason when a connection fails; not again for the same reason until one has worked.</param>
 internal sealed class BulkLink(
     PeerTransportOptions options,

@@ -16,7 +16,6 @@ internal sealed class FrameBuffer : IDisposable
     /// <summary>The number of bytes received so far.</summary>
     public int WrittenCount { get; private set; }
 
-    /// <summary>Returns space for the next bytes.</summary>
     public Memory<byte> GetMemory()
     {
         if (WrittenCount == _bytes.Length)

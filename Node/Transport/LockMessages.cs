@@ -49,7 +49,6 @@ internal sealed record LockRequest(Term Term, Guid Lock, LockAction Action) : Pe
 internal sealed record LockTarget(string Database, Caller Caller, long? AsOf, LockClaim? Claim);
 
 /// <summary>The write lock that a transaction has had on a node that has failed, and the only place where it can continue.</summary>
-/// <param name="Lock">The id of that lock.</param>
 /// <param name="Term">The term of the last leader that is known to have granted it.</param>
 /// <param name="Position">The entry after which the database must not have been written.</param>
 internal sealed record LockClaim(Guid Lock, Term Term, long Position);

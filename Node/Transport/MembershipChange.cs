@@ -3,11 +3,9 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Transport;
 
 /// <summary>A requested change of the cluster's membership. The leader applies it through the log, or rejects it with a reason.</summary>
-/// <param name="Node">The node to change.</param>
 internal abstract record MembershipChange(NodeId Node);
 
 /// <summary>Adds a node, or adds it again with a new log. It starts as a learner.</summary>
-/// <param name="LogId">The id of its log.</param>
 internal sealed record JoinChange(NodeId Node, ulong LogId, string Address) : MembershipChange(Node);
 
 /// <summary>Removes a node permanently.</summary>

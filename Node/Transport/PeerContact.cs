@@ -35,7 +35,6 @@ internal sealed class PeerContact
 
     /// <summary>Records a part of a frame that is not the last one.</summary>
     /// <param name="frame">The frame's content so far.</param>
-    /// <param name="isBulk">Whether it arrives on the bulk connection.</param>
     public void ReceivePart(ReadOnlySpan<byte> frame, bool isBulk)
     {
         var term = PeerMessageCodec.PeekEntriesTerm(frame);

@@ -30,7 +30,6 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
     private volatile FrozenDictionary<NodeId, PeerLink> _links = FrozenDictionary<NodeId, PeerLink>.Empty;
     private int _isExpelled;
 
-    /// <summary>Returns this node's current identity.</summary>
     public Func<PeerIdentity> Self { get; set; } = () => throw new InvalidOperationException("The transport has no node identity yet.");
 
     /// <summary>See <see cref="IPeerTransport.Expelled"/>.</summary>
@@ -92,7 +91,6 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
         }
     }
 
-    /// <summary>Sets the hosts that a seed stands for.</summary>
     public void SetDiscovered(Uri seed, IReadOnlyList<HostAddress> hosts)
     {
         lock (_lock)

@@ -12,7 +12,6 @@ internal sealed partial class PeerDiscovery(PeerTransportOptions options, PeerDi
     private readonly LogThrottle _throttle = new(TimeProvider.System);
 
     /// <summary>Runs until cancelled; returns immediately if there are no seeds.</summary>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public Task RunAsync(CancellationToken cancellationToken) =>
         Task.WhenAll(options.Seeds.Distinct().Select(seed => WatchAsync(seed, cancellationToken)));
 

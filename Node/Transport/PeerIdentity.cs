@@ -83,7 +83,6 @@ internal sealed record PeerIdentity
     /// <summary>The ids of its cluster's members, as far as it knows.</summary>
     public IReadOnlyList<int> Members { get; init; } = [];
 
-    /// <summary>The ids of the voters among <see cref="Members"/>.</summary>
     public IReadOnlyList<int> Voters { get; init; } = [];
 
     /// <summary>The last entry of its log; null if its version does not report that.</summary>

@@ -38,7 +38,6 @@ internal sealed partial class PeerLink
 
     /// <param name="peer">The expected node; null for a host, where any member may run.</param>
     /// <param name="directory">Checks the identity of the other node, and receives the events of this connection.</param>
-    /// <param name="logger">Logs connections and failures.</param>
     public PeerLink(NodeId? peer, HostAddress address, PeerTransportOptions options, PeerDirectory directory, ILogger logger)
     {
         Peer = peer;
@@ -67,7 +66,6 @@ internal sealed partial class PeerLink
     /// <inheritdoc cref="LinkState.IsOtherCluster"/>
     public bool IsOtherCluster => _isOtherCluster;
 
-    /// <summary>Whether <see cref="End"/> was called.</summary>
     public bool IsEnded => _ending.Task.IsCompleted;
 
     /// <summary>Sends a message without waiting. Drops it if there is no connection or too many messages are waiting.</summary>

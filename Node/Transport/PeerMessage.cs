@@ -80,7 +80,6 @@ internal sealed record WriteDuplicate(WriteId Id, Term Term, LogIndex Index, IRe
 /// <param name="ClockMs">Its clock, in milliseconds since 1970.</param>
 /// <param name="Trouble">How badly it is suited to lead; 0 if none of its files is suspect.</param>
 /// <param name="Status">Its response of <c>GET /status</c> as UTF-8 JSON.</param>
-/// <param name="Disk">The room on its disk.</param>
 internal sealed record NodeReport(long ClockMs, int Trouble, ReadOnlyMemory<byte> Status, DiskReport Disk) : PeerMessage
 {
     /// <summary>The <see cref="Trouble"/> of a node that cannot take over, however good its files are.</summary>
@@ -117,7 +116,6 @@ internal sealed record MarkReport(string Database, LogIndex AsOf, LogIndex Since
 
 /// <summary>What a node has.</summary>
 /// <param name="Committed">The last entry in its log that it knows to be committed.</param>
-/// <param name="Last">The last entry in its log.</param>
 /// <param name="MissingCount">
 /// The number of databases of which it has no file; <see cref="int.MaxValue"/> if it has no files, or a log that no voter may have.
 /// </param>
@@ -136,12 +134,8 @@ internal readonly record struct DiskReport(long FreeBytes, long ReserveBytes, bo
 internal sealed record SnapshotRequest(LogIndex MinIndex, string Database = DatabaseName.Cluster) : PeerMessage;
 
 /// <summary>Offers a snapshot of a file, which can be fetched for a limited time.</summary>
-/// <param name="Id">Its id on the sender.</param>
-/// <param name="Database">The file.</param>
 /// <param name="Index">The last entry included in it.</param>
-/// <param name="Term">The term of that entry.</param>
 /// <param name="CreatedIn">The sender's term when the snapshot was created; see <see cref="RaftNode.SnapshotInstalled"/>.</param>
-/// <param name="ByteCount">The size of the file, in bytes.</param>
 internal sealed record SnapshotOffer(ulong Id, string Database, LogIndex Index, Term Term, Term CreatedIn, long ByteCount) : PeerMessage
 {
     /// <summary>Whether a comparison has confirmed the sender's file. If the copy is bad, that then points to the receiver.</summary>
@@ -183,7 +177,6 @@ internal sealed record SnapshotChunk(ulong Id, long Number, ReadOnlyMemory<byte>
     /// <summary>In the last chunk, the hash of all; otherwise empty.</summary>
     public ReadOnlyMemory<byte> Sha256 { get; init; }
 
-    /// <summary>Whether the snapshot has no further chunk.</summary>
     public bool IsLast => !Sha256.IsEmpty;
 
     /// <inheritdoc/>
@@ -197,10 +190,8 @@ internal sealed record SnapshotChunk(ulong Id, long Number, ReadOnlyMemory<byte>
 /// <param name="Number">The sender's id for the request, returned in a rejection.</param>
 internal sealed record MembershipRequest(long Number, MembershipChange Change) : PeerMessage
 {
-    /// <summary>Who has requested the change.</summary>
     public Caller Caller { get; init; }
 }
 
 /// <summary>The leader's rejection of a membership change.</summary>
-/// <param name="Number">The id of the request.</param>
 internal sealed record MembershipRefused(long Number, Failure Failure) : PeerMessage;

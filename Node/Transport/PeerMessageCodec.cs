@@ -203,7 +203,6 @@ internal static class PeerMessageCodec
     }
 
     /// <summary>Reads all messages of a frame.</summary>
-    /// <param name="frame">The bytes.</param>
     /// <exception cref="InvalidDataException">The bytes are damaged, or of a newer version.</exception>
     public static List<PeerMessage> ReadAll(ReadOnlySpan<byte> frame, NodeId from, NodeId to)
     {
@@ -400,7 +399,6 @@ internal static class PeerMessageCodec
         }
     }
 
-    /// <summary>Reverses <see cref="WriteClaim"/>.</summary>
     internal static LockClaim? ReadClaim(ref WireReader reader)
     {
         LockClaim? claim = ReadOptionalId(ref reader) is { } id ? new(id, new(reader.ReadSigned()), reader.ReadSigned()) : null;

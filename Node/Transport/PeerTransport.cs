@@ -26,7 +26,6 @@ internal sealed partial class PeerTransport : BackgroundService, IPeerTransport
     private Action<NodeId, PeerMessage>? _receive;
 
     /// <param name="options">The secret, limits and timeouts.</param>
-    /// <param name="logger">Logs connections and failures.</param>
     public PeerTransport(PeerTransportOptions options, ILogger<PeerTransport> logger)
     {
         _options = options;

@@ -9,7 +9,6 @@ namespace DistDb.Node.Transport;
 /// <summary>Timeouts and limits for the connections between nodes. The peers are set by <see cref="IPeerTransport.SetPeers"/>.</summary>
 internal sealed record PeerTransportOptions
 {
-    /// <summary>This node.</summary>
     public required NodeId Self { get; init; }
 
     /// <summary>Provides the threads that receive and send messages on open connections.</summary>

@@ -14,7 +14,6 @@ namespace DistDb.Node.Transport;
 /// </summary>
 /// <param name="acceptPeer">Receives the sockets of connections from other nodes. Must not block.</param>
 /// <param name="memory">The web server's memory for responses.</param>
-/// <param name="logger">Logs the connections of clients.</param>
 internal sealed class SharedPort(Action<Socket> acceptPeer, IMemoryPoolFactory<byte> memory, ILogger<SharedPort> logger)
     : IConnectionListenerFactory
 {

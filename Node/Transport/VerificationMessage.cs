@@ -15,7 +15,6 @@ internal sealed record VerificationRequest(LogIndex After) : VerificationMessage
 internal sealed record VerificationNotice(ReadOnlyMemory<byte> Result) : VerificationMessage;
 
 /// <summary>Asks a node for its reports about the databases of a comparison. Repeated until the node has replied.</summary>
-/// <param name="Index">The entry of the comparison.</param>
 /// <param name="Database">The database, if it is the only one; otherwise null.</param>
 internal sealed record ComparisonRequest(LogIndex Index, string? Database) : VerificationMessage;
 

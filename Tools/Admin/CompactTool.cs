@@ -18,7 +18,6 @@ internal static class CompactTool
     /// <summary>Enough for a database of many gigabytes.</summary>
     private static readonly TimeSpan _timeout = TimeSpan.FromHours(1);
 
-    /// <summary>Creates the command.</summary>
     public static Command Create()
     {
         var database = new Argument<string?>("database") { Description = "The database [default: all]", Arity = ArgumentArity.ZeroOrOne };

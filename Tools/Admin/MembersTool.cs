@@ -31,7 +31,6 @@ internal static class MembersTool
         return AdminTool.Define(command, tool => RunAsync(tool, HttpMethod.Get, "/cluster/members"), hasTable: true);
     }
 
-    /// <summary>Creates an argument for a node ID.</summary>
     internal static Argument<int> NodeArgument(string description) =>
         new("id")
         {

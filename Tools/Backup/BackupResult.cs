@@ -14,7 +14,6 @@ internal sealed record BackupResult(string File, long Bytes, long Index)
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? Gaps { get; init; }
 
-    /// <summary>Describes the backup in one line.</summary>
     public string Describe() =>
         string.Create(CultureInfo.InvariantCulture, $"Saved {File} ({Units.Size(Bytes)}, verified), as of log entry {Index}.");
 }

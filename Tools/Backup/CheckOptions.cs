@@ -55,7 +55,6 @@ internal sealed class CheckOptions
 
     /// <summary>Runs the check, and prints its result.</summary>
     /// <param name="keys">The keys for encrypted files, or null.</param>
-    /// <param name="asJson">Whether to print JSON.</param>
     /// <exception cref="ToolException">A file is damaged or missing, or the check could not be completed.</exception>
     public async Task RunAsync(ParseResult parsed, BackupKeys? keys, bool asJson, CancellationToken cancellation)
     {

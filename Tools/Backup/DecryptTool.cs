@@ -7,7 +7,6 @@ namespace DistDb.Tools.Backup;
 /// <summary><c>distdb decrypt</c>: decrypts a backup or a file of the archived log, without a cluster.</summary>
 internal static class DecryptTool
 {
-    /// <summary>Creates the command.</summary>
     public static Command Create()
     {
         var file = new Argument<string>("file") { Description = "An encrypted backup, or a file of the archived log" };

@@ -12,7 +12,6 @@ namespace DistDb.Tools.Backup;
 
 /// <summary>Saves a backup to a file. The file gets its final name only when it is complete, verified and flushed to disk.</summary>
 /// <param name="target">The file, or a directory, in which the file gets the name proposed by the node.</param>
-/// <param name="mayOverwrite">Whether to overwrite an existing file.</param>
 /// <param name="isArchive">Whether the backup is an archive of several databases.</param>
 /// <param name="keys">The keys that encrypt the file; null for none.</param>
 internal sealed class Download(string target, bool mayOverwrite, bool isArchive, BackupKeys? keys = null)
@@ -23,7 +22,6 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive,
     public BackupKeys? Keys => keys;
 
     /// <summary>Saves the backup. After an interrupted download, call this again to start over.</summary>
-    /// <param name="response">The node's response headers.</param>
     /// <param name="onProgress">Called with the bytes received and the total, if known.</param>
     /// <exception cref="ToolException">The file cannot be written, or the backup is damaged.</exception>
     /// <exception cref="IOException">The connection to the node failed.</exception>

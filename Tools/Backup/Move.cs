@@ -11,7 +11,6 @@ namespace DistDb.Tools.Backup;
 /// It keeps no state of its own. Whatever an earlier run has left is undone if the source has not committed it, and completed otherwise.
 /// The methods return the source's state, and throw a <see cref="NodeFailure"/> or <see cref="ToolException"/> if they fail.
 /// </summary>
-/// <param name="source">The cluster that has the database.</param>
 /// <param name="to">How to reach the target.</param>
 /// <param name="allowsDowngrade">Whether the target may have plain http although the source has https.</param>
 /// <param name="notes">Shows the progress and warnings.</param>

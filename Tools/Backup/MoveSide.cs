@@ -23,7 +23,6 @@ internal sealed class MoveSide : IDisposable
             cluster.Client.WithTimeout(settings.Timeout + BackupTool.TransferTimeout)
         );
 
-    /// <summary>The database that moves.</summary>
     public string Database { get; }
 
     /// <summary>The address at which the cluster was reached last.</summary>

@@ -10,7 +10,6 @@ using DistDb.Node.Machine.Platform;
 namespace DistDb.Tools.Backup;
 
 /// <summary>Rolls a backup forward by replaying archived log entries.</summary>
-/// <param name="target">The point to stop at.</param>
 /// <param name="archives">Directories with archived log segments.</param>
 /// <param name="extensions">The SQLite extensions that the nodes had loaded.</param>
 /// <param name="keys">The keys for an encrypted archive, or null.</param>
@@ -32,7 +31,6 @@ internal sealed class Replay(
     /// <summary>Creates a database file as of the target point and reports the result.</summary>
     /// <param name="backup">A backup of the database.</param>
     /// <param name="path">The file to create.</param>
-    /// <param name="selector">Chooses the timeline.</param>
     /// <param name="end">Where the log of the restored cluster ends, which shows at once whether its archive is complete; or null.</param>
     /// <param name="cancellation">Cancels the operation and deletes the file.</param>
     /// <returns>The file's path.</returns>

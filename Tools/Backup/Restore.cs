@@ -18,7 +18,6 @@ namespace DistDb.Tools.Backup;
 /// <param name="settings">How to reach the cluster.</param>
 /// <param name="console">Shows the progress and the result.</param>
 /// <param name="replay">Rolls the backup forward; null to restore it unchanged.</param>
-/// <param name="keys">The keys for an encrypted backup, or null.</param>
 /// <param name="replaces">Whether to overwrite existing databases.</param>
 internal sealed class Restore(ConnectionSettings settings, InvocationConfiguration console, Replay? replay, BackupKeys? keys, bool replaces)
     : IDisposable

@@ -5,10 +5,8 @@ internal sealed class TemporaryFolder : IDisposable
 {
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-");
 
-    /// <summary>The directory.</summary>
     public string FullName => _folder.FullName;
 
-    /// <summary>Returns an unused path in the directory.</summary>
     public string NewPath() => Path.Combine(_folder.FullName, Guid.NewGuid().ToString("n"));
 
     /// <summary>Saves a stream to a new file.</summary>

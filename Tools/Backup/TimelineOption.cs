@@ -6,7 +6,6 @@ namespace DistDb.Tools.Backup;
 /// <summary>The option <c>--timeline</c> of tools that read backups.</summary>
 internal sealed class TimelineOption : Option<string?>
 {
-    /// <param name="description">Description for the help.</param>
     public TimelineOption(string description)
         : base("--timeline")
     {

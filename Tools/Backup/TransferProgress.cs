@@ -7,9 +7,7 @@ internal static class TransferProgress
 {
     /// <summary>Runs an operation and shows its progress.</summary>
     /// <param name="error">Where to draw the progress bar.</param>
-    /// <param name="title">Name of the operation.</param>
     /// <param name="run">The operation. It receives a callback for the completed amount and the total, null if unknown.</param>
-    /// <param name="isBytes">Whether amounts are in bytes.</param>
     public static Task<T> ShowAsync<T>(TextWriter error, string title, Func<Action<long, long?>, Task<T>> run, bool isBytes = true)
     {
         if (Console.IsErrorRedirected || error != Console.Error)

@@ -22,7 +22,6 @@ internal sealed class ClusterClient : IDisposable
     private readonly NodeHttp _http;
 
     /// <param name="timeout">Timeout of a whole request.</param>
-    /// <param name="token">The bearer token, or null.</param>
     /// <param name="trust">CAs that may sign the nodes' certificates; null for the operating system's.</param>
     /// <param name="given">The addresses that decide which cluster the others must lead to; null to check none.</param>
     public ClusterClient(TimeSpan timeout, string? token = null, CertificateTrust? trust = null, IReadOnlyList<Uri>? given = null)
@@ -145,14 +144,11 @@ internal sealed class ClusterClient : IDisposable
                 cancellation
             );
 
-    /// <summary>Gets the status of a node.</summary>
     public Task<NodeStatus> GetStatusAsync(Uri node, CancellationToken cancellation) => GetAsync<NodeStatus>(node, "/status", cancellation);
 
-    /// <summary>Gets the status of all nodes.</summary>
     public Task<ClusterStatus> GetClusterAsync(Uri node, CancellationToken cancellation) =>
         GetAsync<ClusterStatus>(node, "/cluster", cancellation);
 
-    /// <summary>Gets the members of the cluster.</summary>
     public Task<MembersAnswer> GetMembersAsync(Uri node, CancellationToken cancellation) =>
         GetAsync<MembersAnswer>(node, "/cluster/members", cancellation);
 

@@ -136,7 +136,6 @@ internal sealed class ClusterConnection : IDisposable
     /// Sends a request to the current node and, if it fails, to the others; requests that require the master go to the master reported by a
     /// node. Only for requests that are safe to repeat: reads, idempotent requests, and writes with an idempotency key.
     /// </summary>
-    /// <param name="send">Sends the request to a node.</param>
     /// <param name="timeout">How long to retry if no node responds.</param>
     /// <exception cref="NodeFailure">The request failed on all nodes, or permanently.</exception>
     public async Task<T> SendAsync<T>(Func<Uri, Task<T>> send, CancellationToken cancellation, TimeSpan timeout = default)
@@ -190,7 +189,6 @@ internal sealed class ClusterConnection : IDisposable
     }
 
     /// <summary>Finds the address of a member, and checks that it leads there. A tunnel on that port may end at another node.</summary>
-    /// <param name="id">The member's id.</param>
     /// <param name="reported">Its address in the list of members.</param>
     /// <exception cref="NodeFailure">It does not respond at that address.</exception>
     /// <exception cref="ToolException">The address is not safe (<see cref="AddressOf"/>).</exception>

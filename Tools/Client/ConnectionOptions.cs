@@ -67,7 +67,6 @@ internal sealed partial class ConnectionOptions
 
     private readonly Option<bool> _csv = new("--csv") { Description = "Print CSV with a header line" };
 
-    /// <param name="command">The command to add the options to.</param>
     /// <param name="hasTable">Whether the output is a single table, so that <c>--csv</c> is available.</param>
     public void AddTo(Command command, bool hasTable = false)
     {
@@ -114,7 +113,6 @@ internal sealed partial class ConnectionOptions
     /// <summary>Parses a node's address; reports an error if it is invalid.</summary>
     internal static Uri? ParseUrl(ArgumentResult result, string text) => Parse(result, text, NodeAddress.Parse);
 
-    /// <summary>Reads the CAs in a file; null without one.</summary>
     internal static CertificateTrust? ReadTrust(string? file)
     {
         try
@@ -221,9 +219,6 @@ internal sealed partial class ConnectionOptions
 /// <param name="Urls">Node addresses given by the user; empty for the default ports.</param>
 /// <param name="Host">Host of nodes that are addressed by port.</param>
 /// <param name="BasePort">The port of node 0.</param>
-/// <param name="Json">Whether to print JSON.</param>
-/// <param name="Token">The bearer token, or null.</param>
-/// <param name="Trust">The CAs given by the user, or null.</param>
 internal sealed record ConnectionSettings(
     IReadOnlyList<Uri> Urls,
     string Host,
@@ -237,10 +232,8 @@ internal sealed record ConnectionSettings(
     /// <summary>Number of ports to try: if node 0 is down, any other node can describe the cluster.</summary>
     private const int PortsTried = 5;
 
-    /// <summary>Whether to print CSV.</summary>
     public bool Csv { get; init; }
 
-    /// <summary>Whether the user has set <see cref="Timeout"/>.</summary>
     public bool IsTimeoutGiven { get; init; }
 
     /// <summary>Receives remarks for the user.</summary>

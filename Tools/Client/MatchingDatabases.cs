@@ -17,7 +17,6 @@ internal sealed class MatchingDatabases
     private readonly string _pattern;
     private readonly TimeSpan _timeout;
 
-    /// <param name="cluster">The cluster.</param>
     /// <param name="pattern">A name, in which <c>*</c> stands for any characters, and <c>?</c> for one.</param>
     /// <param name="timeout">The time limit of statements and transactions.</param>
     /// <param name="retryTime">How long a request is repeated while no node accepts it.</param>
@@ -71,7 +70,6 @@ internal sealed class MatchingDatabases
             );
 
     /// <summary>Opens a connection. That sends nothing.</summary>
-    /// <param name="database">The database's name.</param>
     public DistDbConnection Open(string database)
     {
         var connection = ToolSql.Open(_provider, database, _timeout);

@@ -5,7 +5,6 @@ namespace DistDb.Tools.Client;
 
 /// <summary>The whole result of a query.</summary>
 /// <param name="Columns">The names of its columns; they may contain duplicates.</param>
-/// <param name="Rows">Its rows.</param>
 internal sealed record QueryRows(IReadOnlyList<string> Columns, List<SqlValue[]> Rows);
 
 /// <summary>How tools use the ADO.NET provider. A statement that fails throws a <see cref="DistDbException"/>.</summary>

@@ -29,8 +29,6 @@ internal sealed class CertificateAuthority : IDisposable
     }
 
     /// <summary>Loads a CA that this class has created earlier.</summary>
-    /// <param name="certificate">Its <see cref="Certificate"/>.</param>
-    /// <param name="key">Its <see cref="Key"/>.</param>
     /// <param name="now">The start of the lifetimes of the certificates that it issues.</param>
     /// <exception cref="CryptographicException">A text is invalid, or the key is of another kind.</exception>
     /// <exception cref="ArgumentException">The key does not belong to the certificate.</exception>

@@ -70,7 +70,6 @@ internal sealed class LaunchedNode : IDisposable
         return stop.Token;
     }
 
-    /// <summary>Requests an orderly stop.</summary>
     public void RequestStop() => Process.StandardInput.BaseStream.Dispose();
 
     /// <summary>The end of the log so far.</summary>

@@ -99,7 +99,6 @@ internal sealed record ProductionFiles(IReadOnlyList<Uri> Nodes, string BackupTa
     /// </summary>
     /// <param name="folder">A directory that <see cref="WriteTo"/> has written.</param>
     /// <param name="authority">The CA of that directory.</param>
-    /// <param name="id">The id of the new node.</param>
     /// <param name="node">Its https address.</param>
     /// <param name="others">The addresses of the nodes that it may join.</param>
     /// <inheritdoc cref="ReadNodes" path="/exception"/>
@@ -139,7 +138,6 @@ internal sealed record ProductionFiles(IReadOnlyList<Uri> Nodes, string BackupTa
     /// <summary>Replaces the certificate and the key in a node's directory, which is created if the operator has moved it away.</summary>
     /// <param name="folder">A directory that <see cref="WriteTo"/> has written.</param>
     /// <param name="authority">The CA of that directory.</param>
-    /// <param name="id">The id of the node.</param>
     /// <param name="node">Its https address.</param>
     /// <exception cref="IOException">A file cannot be written.</exception>
     /// <exception cref="UnauthorizedAccessException">A file cannot be written.</exception>

@@ -3,13 +3,11 @@ using DistDb.Node.Api.Admin;
 namespace DistDb.Tools.Migrate;
 
 /// <summary>What a run knows about a database. Only one task at a time works on it.</summary>
-/// <param name="database">The database, as it was listed.</param>
 internal sealed class DatabaseState(DatabaseAnswer database)
 {
     /// <summary>The database, as it was listed.</summary>
     public DatabaseAnswer Database => database;
 
-    /// <summary>Its name.</summary>
     public string Name => database.Name;
 
     /// <summary>The number of files that it has applied; null if it has not been read.</summary>

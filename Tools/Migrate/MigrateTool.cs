@@ -13,7 +13,6 @@ internal static class MigrateTool
     /// <summary>Long enough for an election, and for a restart of the master.</summary>
     private static readonly TimeSpan _retryTime = TimeSpan.FromSeconds(30);
 
-    /// <summary>Creates the command.</summary>
     public static Command Create()
     {
         var folder = new Argument<string>("directory") { Description = "Directory with numbered SQL files, such as 0001_users.sql" };

@@ -13,7 +13,6 @@ internal sealed class MigrationFile
 
     /// <param name="number">The number at the beginning of its name.</param>
     /// <param name="name">Its path within the directory.</param>
-    /// <param name="text">Its content.</param>
     /// <exception cref="ToolException">The file cannot run as one transaction.</exception>
     public MigrationFile(long number, string name, string text)
     {

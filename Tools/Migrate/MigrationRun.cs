@@ -25,9 +25,6 @@ internal enum MigrationMode
 /// <summary>
 /// One run over all matching databases. It has no lock and no state of its own: the records in each database decide what is applied.
 /// </summary>
-/// <param name="databases">The databases.</param>
-/// <param name="folder">The files.</param>
-/// <param name="mode">What to do.</param>
 /// <param name="progress">Where to draw the progress bar.</param>
 internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder folder, MigrationMode mode, TextWriter progress)
 {
@@ -58,7 +55,6 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
     /// <inheritdoc cref="MatchingDatabases.Moved"/>
     public IReadOnlyList<string> Moved => databases.Moved;
 
-    /// <summary>All databases of the run.</summary>
     public IReadOnlyList<DatabaseState> States => _states;
 
     /// <summary>Whether the databases show that an applied file has changed, which stops even a run that keeps going.</summary>

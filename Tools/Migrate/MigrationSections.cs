@@ -24,7 +24,6 @@ internal static partial class MigrationSections
     public static bool HasMarkers(string text) => LineEnd().Split(text).Any(Marker().IsMatch);
 
     /// <summary>Returns the statements of the "up" sections of dbmate and goose, or all of a file without sections.</summary>
-    /// <param name="text">The file's content.</param>
     /// <param name="refuse">Creates the error for a line, from 1, and a reason.</param>
     public static List<ScriptStatement> ReadUp(string text, Func<int, string, Exception> refuse)
     {

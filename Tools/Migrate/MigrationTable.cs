@@ -10,7 +10,6 @@ namespace DistDb.Tools.Migrate;
 /// </summary>
 internal static class MigrationTable
 {
-    /// <summary>The table's name.</summary>
     public const string Name = "distdb_migrations";
 
     private const int RecordsMax = 10_000;
@@ -43,7 +42,6 @@ internal static class MigrationTable
     /// Returns the statements that record a file, and begin its transaction. They fail unless the file is the database's next one at that
     /// moment. So a file is not applied twice by two runs, and not too early to a database that was restored or created again meanwhile.
     /// </summary>
-    /// <param name="folder">All files.</param>
     /// <param name="position">The file's position among them, from 0.</param>
     public static IEnumerable<BoundStatement> Add(MigrationFolder folder, int position)
     {
@@ -82,7 +80,6 @@ internal static class MigrationTable
     }
 
     /// <summary>Reads a database's records, by number.</summary>
-    /// <param name="connection">The database.</param>
     /// <param name="withSchema">Whether to read its schema too, from the same commit. Otherwise the result's schema is empty.</param>
     /// <exception cref="DistDbException">The query failed.</exception>
     /// <exception cref="InvalidDataException">The table has other content than records.</exception>

@@ -31,9 +31,7 @@ internal static class NameCheck
 
     /// <summary>Executes such a definition with backquotes in the connection's transaction, compiles a use of it, and undoes it.</summary>
     /// <param name="connection">Has the transaction.</param>
-    /// <param name="step">The definition.</param>
     /// <param name="isRepeated">Whether the definition itself has been executed since the first trial.</param>
-    /// <param name="cancellation">Cancels the wait.</param>
     /// <returns>False if its names are still unchecked, because it uses something that does not exist yet.</returns>
     /// <exception cref="MigrationException">A name in double quotes is not a column, or the definition is not allowed.</exception>
     /// <exception cref="DistDbException">A request failed.</exception>

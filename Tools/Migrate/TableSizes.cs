@@ -38,7 +38,6 @@ internal sealed class TableSizes
     }
 
     /// <summary>Compares each table with the later one of its name, or else with the one to which it was renamed.</summary>
-    /// <param name="after">The later sizes.</param>
     /// <param name="statements">The statements in between.</param>
     public IEnumerable<TableLoss> FindLosses(TableSizes after, IEnumerable<BoundStatement> statements)
     {

@@ -4,8 +4,6 @@ namespace DistDb.Tools.Migrate;
 
 /// <summary>A change that a statement or a trigger may make to a table or view, as far as its text shows.</summary>
 /// <param name="Verb"><c>INSERT</c>, <c>UPDATE</c> or <c>DELETE</c>.</param>
-/// <param name="Table">The table or view.</param>
-/// <param name="Replaces">Whether it has the conflict clause <c>REPLACE</c>.</param>
 /// <param name="Column">For <c>UPDATE</c>, one assigned column; otherwise null.</param>
 internal sealed record TableWrite(string Verb, string Table, bool Replaces, string? Column = null)
 {

@@ -14,7 +14,6 @@ internal static class HookedProgram
     private static readonly TimeSpan _checkInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>Runs it to its end, with this process's terminal.</summary>
-    /// <param name="start">The program and its arguments.</param>
     /// <param name="routes">The value of a <see cref="HookVariables.Replicate"/> for each file.</param>
     /// <param name="grace">
     /// How long a problem may last; zero for no limit. It can end by itself: a build may come first, or the program may copy a seed file to

@@ -3,7 +3,6 @@ using DistDb.Data.Core;
 namespace DistDb.Tools.Shell;
 
 /// <summary>Prints each value as <c>name = value</c>, with an empty line between rows.</summary>
-/// <param name="output">Receives the lines.</param>
 /// <param name="cuts">Whether to truncate long values.</param>
 internal sealed class LinePrinter(TextWriter output, bool cuts) : RowsPrinter(output)
 {

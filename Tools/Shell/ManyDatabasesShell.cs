@@ -9,8 +9,6 @@ namespace DistDb.Tools.Shell;
 /// <c>distdb shell --databases</c>: runs queries in many databases, and prints one result for each query, in the order of their names.
 /// Writes are refused, because nothing would record in which databases they have succeeded.
 /// </summary>
-/// <param name="databases">The databases.</param>
-/// <param name="output">Output for results.</param>
 /// <param name="errors">Output for everything else.</param>
 internal sealed class ManyDatabasesShell(MatchingDatabases databases, ShellOutput output, TextWriter errors)
 {

@@ -33,7 +33,6 @@ internal enum OutputMode
 /// <summary>Prints the rows of a result as they arrive. Call <see cref="End"/> after the last row.</summary>
 internal abstract class RowsPrinter(TextWriter output)
 {
-    /// <summary>Number of rows received.</summary>
     public long Count { get; private set; }
 
     protected IReadOnlyList<string> Columns { get; private set; } = [];

@@ -11,9 +11,6 @@ namespace DistDb.Tools.Shell;
 /// <summary>A shell command.</summary>
 /// <param name="Name">The name, including the dot.</param>
 /// <param name="Arguments">The arguments for <c>.help</c>; optional ones in brackets.</param>
-/// <param name="Description">Description for <c>.help</c>.</param>
-/// <param name="ArgumentsMin">Minimum number of arguments.</param>
-/// <param name="ArgumentsMax">Maximum number of arguments.</param>
 internal sealed record ShellCommand(
     string Name,
     string Arguments,
@@ -79,7 +76,6 @@ internal sealed partial class ShellCommands
 
     public IReadOnlyList<ShellCommand> All { get; }
 
-    /// <summary>Whether the user has quit.</summary>
     public bool HasQuit { get; private set; }
 
     /// <summary>Runs a line that is a command.</summary>

@@ -16,7 +16,6 @@ internal sealed class ShellHistory
 
     private ShellHistory(string? path) => _path = path;
 
-    /// <summary>The entries, oldest first.</summary>
     public IReadOnlyList<string> Entries => _entries;
 
     /// <summary>

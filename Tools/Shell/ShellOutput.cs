@@ -44,7 +44,6 @@ internal sealed class ShellOutput(TextWriter standard)
 
     private bool IsTerminal => _file is null && _isTerminal;
 
-    /// <summary>Creates the printer for a result.</summary>
     public RowsPrinter CreatePrinter() =>
         Mode switch
         {

@@ -66,7 +66,6 @@ internal sealed class ShellSession : IAsyncDisposable
     /// <summary>Whether a transaction is open, or is lost and not yet ended.</summary>
     public bool IsInTransaction => !_connection.Session.Sql.IsAutocommit;
 
-    /// <summary>Whether <c>PRAGMA query_only</c> is on.</summary>
     public bool IsQueryOnly => _connection.Session.Sql.Settings.HasFlag(SessionSettings.QueryOnly);
 
     /// <summary>Whether recent statements may have changed the schema.</summary>

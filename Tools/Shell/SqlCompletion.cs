@@ -33,7 +33,6 @@ internal sealed class SqlCompletion(IReadOnlyList<ShellCommand> commands)
     /// <summary>The current database with its schema, and then all databases; null until loaded.</summary>
     public IReadOnlyList<DatabaseAnswer>? Databases { get; set; }
 
-    /// <summary>The current database.</summary>
     public string Database { get; set; } = "main";
 
     private IReadOnlyList<TableAnswer> Tables =>

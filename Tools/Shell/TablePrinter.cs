@@ -6,7 +6,6 @@ namespace DistDb.Tools.Shell;
 /// <summary>
 /// Prints tables with borders. Column widths depend on the rows in memory, so a long result is split into several tables.
 /// </summary>
-/// <param name="output">Receives the tables.</param>
 /// <param name="isTerminal">Whether the output is a terminal; long values are then truncated.</param>
 /// <param name="wraps">
 /// Whether a table that is wider than the terminal wraps its values. Otherwise its rows and all later ones get one line for each value,

@@ -16,7 +16,6 @@ internal enum FindingKind
 }
 
 /// <summary>A difference between replicas, or a reason why they could not be compared.</summary>
-/// <param name="Kind">The type of finding.</param>
 /// <param name="Name">The table or other object; null for the whole database.</param>
 /// <param name="Detail">A sentence without a full stop.</param>
 internal sealed record Finding(FindingKind Kind, string Database, string? Name, string Detail);
@@ -26,14 +25,12 @@ internal sealed record Finding(FindingKind Kind, string Database, string? Name, 
 internal sealed record TableContent(Replica Replica, IReadOnlyList<string> Columns, IReadOnlyList<SqlValue[]> Rows, long? RowCount);
 
 /// <summary>The comparison of one table between all replicas that have it.</summary>
-/// <param name="Contents">The content of each replica.</param>
 /// <param name="Finding">The difference; null if there is none.</param>
 internal sealed record TableComparison(string Database, string Table, IReadOnlyList<TableContent> Contents, Finding? Finding);
 
 /// <summary>The result of a comparison.</summary>
 /// <param name="Replicas">All replicas, including failed ones.</param>
 /// <param name="Findings">Differences, and objects that could not be compared.</param>
-/// <param name="TableCount">Number of compared tables.</param>
 /// <param name="RowCount">Number of rows per replica that were found identical.</param>
 /// <param name="IndexMin">The lowest log index at which data was read.</param>
 /// <param name="IndexMax">The highest log index; greater than the lowest if writes were committed during the comparison.</param>

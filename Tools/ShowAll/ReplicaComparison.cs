@@ -324,7 +324,6 @@ internal sealed class ReplicaComparison(ReplicaReader source, IReadOnlyList<Repl
             new(row[0].Text, row[1].Text, row[2].Kind == SqlValueKind.Text ? row[2].Text : null, row[3].Integer == 1, row[4].Text);
     }
 
-    /// <summary>The position in a table on one replica.</summary>
     private sealed class TableReader(Replica replica, TablePaging paging)
     {
         private SqlValue[]? _after;

@@ -65,7 +65,6 @@ internal sealed class TablePaging
 
     /// <summary>Creates a query for the next rows in key order.</summary>
     /// <param name="after">Key of the last row; null for the first page.</param>
-    /// <param name="rowsMax">Maximum number of rows.</param>
     public CallStatement Page(IReadOnlyList<SqlValue>? after, int rowsMax)
     {
         var condition = after is null ? "" : $"WHERE ({_keys}) > ({_parameters})";

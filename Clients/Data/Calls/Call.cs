@@ -86,7 +86,6 @@ internal sealed record Call(CallKind Kind, IReadOnlyList<CallStatement> Statemen
     /// <summary>The counters of the client's connection, or null.</summary>
     public SessionCounters? Counters { get; init; }
 
-    /// <summary>The mode of the transaction that it begins.</summary>
     public TransactionMode Mode { get; init; }
 
     /// <summary>How long that transaction may last, in milliseconds; 0 for the node's limit.</summary>
@@ -109,7 +108,6 @@ internal sealed record Call(CallKind Kind, IReadOnlyList<CallStatement> Statemen
     /// <summary>The number of its statements, references and values. Each needs more memory than its few bytes on the wire.</summary>
     public long ItemCount => Statements.Sum(statement => 1L + statement.Values.Count + (statement.References?.Count ?? 0));
 
-    /// <summary>Whether a switch is on.</summary>
     public bool Has(CallOptions option) => (Options & option) != 0;
 }
 

@@ -8,7 +8,6 @@ namespace DistDb.Data.Calls;
 /// </summary>
 internal static class CallCodec
 {
-    /// <summary>Writes a call.</summary>
     public static void Write(WireWriter writer, Call call)
     {
         writer.WriteSigned(call.ItemCount);
@@ -79,7 +78,6 @@ internal static class CallCodec
             };
     }
 
-    /// <summary>Writes an answer.</summary>
     public static void Write(WireWriter writer, Answer answer)
     {
         writer.WriteSigned(answer.Index);
@@ -108,7 +106,6 @@ internal static class CallCodec
         WritePoint(writer, answer.Point);
     }
 
-    /// <summary>Reads an answer.</summary>
     public static Answer ReadAnswer(ReadOnlySpan<byte> message)
     {
         var reader = new WireReader(message);
@@ -143,7 +140,6 @@ internal static class CallCodec
             };
     }
 
-    /// <summary>Writes an error.</summary>
     public static void Write(WireWriter writer, CallError error)
     {
         writer.WriteText(error.Code);
@@ -159,7 +155,6 @@ internal static class CallCodec
         WritePoint(writer, error.Point);
     }
 
-    /// <summary>Reads an error.</summary>
     public static CallError ReadError(ReadOnlySpan<byte> message)
     {
         var reader = new WireReader(message);

@@ -41,10 +41,8 @@ internal sealed class CallConnection : IFrameReceiver
         _writer = new(_socket, stream as BlockingStream);
     }
 
-    /// <summary>The id of its node.</summary>
     public required int Node { get; init; }
 
-    /// <summary>The version of its node's SQLite.</summary>
     public required string SqliteVersion { get; init; }
 
     /// <summary>Whether its node is a read replica, which never gets a lease.</summary>

@@ -94,7 +94,6 @@ internal readonly ref struct Frame(FrameKind kind, uint call, ReadOnlySpan<byte>
             ? count
             : throw new InvalidDataException("A frame has an invalid number of bytes.");
 
-    /// <summary>Creates a frame with a <see cref="ByteCount"/>.</summary>
     public static Frame OfByteCount(FrameKind kind, uint call, int count)
     {
         var payload = new byte[sizeof(int)];

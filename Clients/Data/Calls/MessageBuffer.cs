@@ -20,7 +20,6 @@ internal sealed class MessageBuffer(int length) : IDisposable
     /// <summary>The pieces so far; valid until this is disposed.</summary>
     public ReadOnlySpan<byte> Bytes => _bytes.AsSpan(0, _count);
 
-    /// <summary>Copies a complete message.</summary>
     public static MessageBuffer Of(ReadOnlySpan<byte> message)
     {
         var copy = new MessageBuffer(message.Length);

@@ -50,7 +50,6 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
     /// <summary>Returns what a node needs of it.</summary>
     public CallStatement ForCall() => new(Sql, Values, ExpectedRows, References);
 
-    /// <summary>Returns this statement with a value for each of its parameters.</summary>
     public BoundStatement WithValues(IReadOnlyList<SqlValue> values) =>
         values.Count > NamesMax ? new(TextFor(Sql, values.Count), values) : this with { Values = values };
 

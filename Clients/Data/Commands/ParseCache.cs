@@ -17,7 +17,6 @@ internal sealed class ParseCache<T>(Func<string, T> parse)
     private readonly ConcurrentDictionary<string, T> _parsed = [];
     private int _size;
 
-    /// <summary>Returns the parsed form of a text.</summary>
     public T Get(string text)
     {
         if (_parsed.TryGetValue(text, out var parsed))

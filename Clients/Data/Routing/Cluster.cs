@@ -75,7 +75,6 @@ internal sealed class Cluster
     /// <summary>Varies the pauses between attempts.</summary>
     public Random Random { get; init; } = Random.Shared;
 
-    /// <summary>The ids for writes.</summary>
     public WriteIds Ids { get; } = new(TimeProvider.System);
 
     /// <summary>How long a request is repeated after its first failure, even if its timeout is longer. Default: no limit.</summary>

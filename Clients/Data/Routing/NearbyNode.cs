@@ -21,7 +21,6 @@ internal sealed class NearbyNode(Uri[] servers, Func<Uri, Task<bool>> isReady, T
     private int _place = None;
     private long _searchedAt;
 
-    /// <summary>The last search.</summary>
     public Task Search { get; private set; } = Task.CompletedTask;
 
     /// <summary>Returns the server's position; null if there is none, or it is not known to be ready.</summary>

@@ -69,7 +69,6 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
             unreachable
         );
 
-    /// <summary>A node has responded with an error.</summary>
     public static NodeFailure Of(Uri server, CallError error) =>
         new(server, error.Code, error.Detail)
         {

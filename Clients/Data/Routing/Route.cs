@@ -16,7 +16,6 @@ internal sealed class Route(Cluster home, string database, bool follows)
     /// <summary>How long a command that has failed elsewhere asks the home cluster for its database. That cluster may be gone.</summary>
     private static readonly TimeSpan _searchTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>The database.</summary>
     public string Database => database;
 
     /// <summary>The cluster that gets the next call, or has answered the last one. Log indexes are valid only there.</summary>

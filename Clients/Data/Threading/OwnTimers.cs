@@ -15,7 +15,6 @@ internal sealed class OwnTimers : TimeProvider
 
     private OwnTimers() => OwnThreads.Post(FireForever);
 
-    /// <summary>The only instance.</summary>
     public static OwnTimers Instance { get; } = new();
 
     private long NowMs => GetElapsedTime(0).Ticks / TimeSpan.TicksPerMillisecond;

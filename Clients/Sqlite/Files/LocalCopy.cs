@@ -14,7 +14,6 @@ internal sealed class LocalCopy : IDisposable
 
     private LocalCopy() { }
 
-    /// <summary>The open file.</summary>
     public LocalDatabase Database { get; private set; } = null!;
 
     /// <summary>Downloads a copy with all acknowledged writes, and without DistDb's own objects.</summary>

@@ -27,7 +27,6 @@ internal sealed class LocalDatabase : IDisposable
         return database;
     }
 
-    /// <summary>Executes statements.</summary>
     public void Run(string sql) => Check(sqlite3_exec(Handle, sql));
 
     /// <summary>Returns the first column of a query.</summary>

@@ -28,10 +28,8 @@ internal sealed class RemoteDatabase : IDisposable
 
     public string Name => _connection.Database;
 
-    /// <summary>The addresses in the connection string.</summary>
     public string Servers => new DistDbConnectionStringBuilder(_connection.ConnectionString).Servers;
 
-    /// <summary>The application's consistency.</summary>
     private DistDbConsistency OwnConsistency => new DistDbConnectionStringBuilder(_connection.ConnectionString).Consistency;
 
     public static RemoteDatabase Open(DistDbDataSource source)

@@ -39,9 +39,7 @@ internal sealed class DatabaseCatalog(
     // Unlike the size of the file, this includes the pages that are still in SQLite's write-ahead log.
     private const string BytesSql = "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size";
 
-    /// <param name="selection">The databases to list.</param>
     /// <param name="access">The client's permissions; only its databases are listed.</param>
-    /// <param name="memory">The memory reservation for the rows.</param>
     /// <exception cref="RequestRejectedException">A database cannot be read now, or the request timed out.</exception>
     public async Task<DatabasesAnswer> ReadAsync(
         DatabaseSelection selection,

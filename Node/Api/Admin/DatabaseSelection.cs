@@ -44,7 +44,6 @@ internal sealed record DatabaseSelection(IReadOnlyList<string> Patterns, string 
             };
     }
 
-    /// <summary>Whether a name matches <see cref="Patterns"/>.</summary>
     public bool Matches(string name) =>
         Patterns.Count == 0 || Patterns.Any(pattern => FileSystemName.MatchesSimpleExpression(pattern, name));
 

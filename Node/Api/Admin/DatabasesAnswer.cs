@@ -18,7 +18,6 @@ internal sealed record DatabasesAnswer(IReadOnlyList<DatabaseAnswer> Databases, 
 /// <summary>A database and its schema.</summary>
 /// <param name="Name">Its name, in lower case.</param>
 /// <param name="Bytes">Its size on the node that responds, with details including changes in SQLite's write-ahead log.</param>
-/// <param name="ForeignKeys">Whether it enforces foreign keys.</param>
 /// <param name="Problem">Why clients can only read it, or why its tables cannot be listed; otherwise null.</param>
 /// <param name="Tables">Tables, views and virtual tables, by name; without internal and shadow tables. Empty without details.</param>
 internal sealed record DatabaseAnswer(string Name, long Bytes, bool ForeignKeys, string? Problem, IReadOnlyList<TableAnswer> Tables);
@@ -34,7 +33,6 @@ internal sealed record TableAnswer(string Name, string Kind, IReadOnlyList<Colum
 /// <param name="Name">Its name, as defined.</param>
 /// <param name="Type">The declared type in upper case; empty if there is none.</param>
 /// <param name="NotNull">Whether it is declared <c>NOT NULL</c>.</param>
-/// <param name="PrimaryKey">Whether it is part of the primary key.</param>
 /// <param name="Default">The default as SQL, such as <c>'new'</c> or <c>CURRENT_TIMESTAMP</c>; null if there is none.</param>
 /// <param name="Generated">Whether it is a generated column, which cannot be written.</param>
 internal sealed record ColumnAnswer(string Name, string Type, bool NotNull, bool PrimaryKey, string? Default, bool Generated);

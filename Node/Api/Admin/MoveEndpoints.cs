@@ -187,7 +187,6 @@ internal sealed record MoveRequest(
 }
 
 /// <summary>The response of <c>POST /moves/{database}</c>.</summary>
-/// <param name="Id">The id of the move.</param>
 /// <param name="Index">The log index of the step.</param>
 internal sealed record MoveStepAnswer(Guid Id, long Index);
 

@@ -20,7 +20,6 @@ internal sealed class CallAdmission(
 
     /// <summary>Admits a call within the node's limits of requests and memory.</summary>
     /// <param name="shownToken">The client's token as sent, or null.</param>
-    /// <param name="bytes">The size of the call.</param>
     /// <exception cref="RequestRejectedException">It exceeds a limit.</exception>
     public RunningCall Admit(ClientAccess access, string? shownToken, long bytes)
     {

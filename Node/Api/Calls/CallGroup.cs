@@ -7,7 +7,6 @@ namespace DistDb.Node.Api.Calls;
 /// together, because system calls and thread switches cost more than a query by key. If that takes long, the answers so far are sent, and
 /// the remaining calls get their own threads. So a slow query delays the others by a few milliseconds at most.
 /// </summary>
-/// <param name="writer">Sends the answers.</param>
 internal sealed class CallGroup(FrameWriter writer) : IThreadPoolWorkItem
 {
     private static readonly TimeSpan _timeMax = TimeSpan.FromMilliseconds(2);

@@ -23,7 +23,6 @@ internal sealed class ConnectedClient(
     // The token is hashed and looked up again only when the cluster's tokens have changed.
     private volatile Tuple<TokenSet?, ClientAccess>? _accepted;
 
-    /// <summary>Its address.</summary>
     public string Address => initial.Client;
 
     /// <summary>Its token as sent, or null.</summary>

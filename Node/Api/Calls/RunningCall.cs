@@ -28,7 +28,6 @@ internal sealed class RunningCall : IRequestWatch, Authority.IWatched, IDisposab
     private TaskCompletionSource? _granted;
 
     /// <summary>Admits a call.</summary>
-    /// <param name="access">The client's permissions.</param>
     /// <param name="shownToken">The client's token as sent, or null.</param>
     /// <exception cref="RequestRejectedException">The node has too many requests.</exception>
     public RunningCall(ClientAccess access, string? shownToken, Gates gates, MemoryBudget budget, Authority authority, NodeRuntime runtime)

@@ -7,7 +7,6 @@ namespace DistDb.Node.Api.Hrana;
 /// a ROLLBACK if COMMIT failed.
 /// </summary>
 /// <param name="Statements">The statements between BEGIN and COMMIT; at least one.</param>
-/// <param name="HasRollback">Whether it ends with a ROLLBACK.</param>
 internal sealed record BatchTransaction(IReadOnlyList<HranaStatement> Statements, bool HasRollback)
 {
     /// <summary>Finds a transaction that begins at a step; null if there is none.</summary>

@@ -25,7 +25,6 @@ internal sealed class HranaBackend(
     TransactionService transactions
 )
 {
-    /// <summary>This node.</summary>
     public NodeId Self => topology.Self;
 
     /// <summary>The time limit of a statement.</summary>

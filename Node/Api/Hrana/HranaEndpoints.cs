@@ -92,7 +92,6 @@ internal static class HranaEndpoints
     /// <summary>Clients use this to check whether a protocol version is supported.</summary>
     private static Task GreetAsync(HttpContext context) => context.Response.WriteAsync("Hrana over HTTP, in JSON.\n");
 
-    /// <summary>Returns a service of the node.</summary>
     public static T Get<T>(HttpContext context)
         where T : notnull => context.RequestServices.GetRequiredService<T>();
 

@@ -4,7 +4,6 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Api.Hrana;
 
 /// <summary>A client's statement.</summary>
-/// <param name="WantRows">Whether to return its rows.</param>
 /// <param name="Fault">What is wrong with its arguments, or null.</param>
 internal sealed record HranaStatement(Statement Statement, bool WantRows, HranaFailure? Fault = null)
 {

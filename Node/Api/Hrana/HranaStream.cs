@@ -48,7 +48,6 @@ internal sealed class HranaStream : IDisposable
     private SessionCounters _counters;
     private long _totalChanges;
 
-    /// <param name="token">The client's token, or null.</param>
     /// <param name="baton">The state to continue from. A transaction that was open there is lost.</param>
     public HranaStream(HranaBackend backend, StreamStore store, DatabaseName database, StoredToken? token, Baton baton)
     {

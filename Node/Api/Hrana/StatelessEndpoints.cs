@@ -226,6 +226,5 @@ internal static class StatelessEndpoints
     /// <summary>Executes the body of a request.</summary>
     private delegate Task<Writer> Runner(JsonElement body, HranaStream stream, HranaRequest request);
 
-    /// <summary>Writes the body of a response.</summary>
     private delegate ValueTask Writer(JsonOutput output, double elapsedMs);
 }

@@ -59,7 +59,6 @@ internal sealed class StreamKeys(StreamDatabase database, SqlSession session, St
     // Whether an earlier response has reported the loss, and no BEGIN has followed. Then every attempt of the request finds it lost.
     private bool _isLostInAllAttempts = session.State == SessionState.LossReported;
 
-    /// <summary>Whether <see cref="EndAsync"/> has a tombstone to send.</summary>
     public bool IsTombstoneDue => _keys.Count > 0;
 
     /// <summary>

@@ -12,7 +12,6 @@ internal sealed record AccessRule(TokenRole? Needed, Func<HttpRequest, bool>? Is
 
 internal static class AccessRuleExtensions
 {
-    /// <summary>Requires a role.</summary>
     public static T Needs<T>(this T route, TokenRole role, Func<HttpRequest, bool>? isLocalRead = null)
         where T : IEndpointConventionBuilder => route.WithMetadata(new AccessRule(role, isLocalRead));
 

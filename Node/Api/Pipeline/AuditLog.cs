@@ -38,7 +38,6 @@ internal sealed partial class AuditLog(Func<TokenSet?> getTokens, TimeProvider t
 
     /// <summary>Logs a request that has ended, if it is of interest.</summary>
     /// <param name="route">Its route, or null. The context no longer has it after an internal error.</param>
-    /// <param name="status">The HTTP status of its response.</param>
     public void AddRequest(HttpContext context, RouteEndpoint? route, int status)
     {
         var request = context.Request;
@@ -57,7 +56,6 @@ internal sealed partial class AuditLog(Func<TokenSet?> getTokens, TimeProvider t
     /// <summary>Logs a call of the .NET provider that has failed, if its token was the reason.</summary>
     /// <param name="shownToken">The client's token as sent, or null.</param>
     /// <param name="status">The HTTP status that its error would have.</param>
-    /// <param name="code">The code of its error.</param>
     public void AddFailedCall(string client, string? shownToken, int status, string code)
     {
         if (IsRejection(status, code))
@@ -67,7 +65,6 @@ internal sealed partial class AuditLog(Func<TokenSet?> getTokens, TimeProvider t
     }
 
     /// <summary>Logs the creation or drop of a database.</summary>
-    /// <param name="status">The HTTP status of its outcome.</param>
     public void AddOperation(Operation operation, Caller caller, int status)
     {
         var (command, database) = operation switch

@@ -8,7 +8,6 @@ namespace DistDb.Node.Api.Pipeline;
 /// machine, and name the page's origin in the <c>Origin</c> header. Requests of images, scripts, frames and links have no <c>Origin</c> but
 /// <c>Sec-Fetch-Site</c>. DNS rebinding is detected by the <c>Host</c> header.
 /// </summary>
-/// <param name="origins">The cluster's own origins.</param>
 internal sealed class BrowserGuard(ClusterOrigins origins)
 {
     /// <summary>Why a request is rejected, or null.</summary>

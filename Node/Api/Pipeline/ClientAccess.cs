@@ -29,13 +29,11 @@ internal sealed record ClientAccess(StoredToken? Token)
     /// <summary>The client and its token, for reads. Changes get theirs from <see cref="BeginChange"/>.</summary>
     public Caller Caller => StoredToken.CallerOf(Client, Token) with { RefusesLocalTime = RefusesLocalTime };
 
-    /// <summary>The token's name, or null.</summary>
     public string? TokenName => Token?.Name;
 
     /// <inheritdoc cref="SharedLimit.ShareOf"/>
     public string? Share => Token?.Share;
 
-    /// <summary>The client's role.</summary>
     public TokenRole Role => Token?.Role ?? TokenRole.Admin;
 
     /// <summary>The databases that it can use; empty for all.</summary>

@@ -39,11 +39,9 @@ internal sealed record CommandSchema(CommandKind Kind, string Name, params IRead
 
     private static readonly CommandSchema[] _byKind = [.. _byName.Values.OrderBy(f => f.Kind)];
 
-    /// <summary>The fields of all commands.</summary>
     public static IReadOnlyList<string> Common { get; } =
     ["command", "database", "id", "consistency", "min_index", "max_staleness_ms", "timeout_ms", "is_master", "is_replicated"];
 
-    /// <summary>All commands.</summary>
     public static IReadOnlyCollection<CommandSchema> All => _byName.Values;
 
     /// <summary>All its fields, for error messages.</summary>
@@ -59,7 +57,6 @@ internal sealed record CommandSchema(CommandKind Kind, string Name, params IRead
         : _byName.TryGetValue(name, out var form) ? form
         : throw StrictJson.Bad($"Unknown command \"{name}\"; use \"exec\" to write or \"query\" to read. All commands: {Names}.");
 
-    /// <summary>The schema of a command.</summary>
     public static CommandSchema Of(CommandKind kind) => _byKind[(int)kind];
 
     /// <summary>Rejects a field that the command does not have.</summary>

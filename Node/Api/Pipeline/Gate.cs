@@ -9,7 +9,6 @@ internal sealed class Gate(int countMax, string refusal)
 {
     private readonly SharedLimit _limit = new(countMax);
 
-    /// <summary>The current number.</summary>
     public int Count => (int)_limit.Taken;
 
     /// <summary>The maximum number.</summary>

@@ -23,7 +23,6 @@ internal static class RequestBody
         new(FailureCode.Timeout, "The request body did not arrive within the time limit of this node (--timeout). Nothing was done.");
 
     /// <summary>Reads a whole body.</summary>
-    /// <param name="memory">The request's memory reservation.</param>
     /// <exception cref="RequestRejectedException">The time is over, it has too many values, or memory is short.</exception>
     public static async Task<T> ReadAsync<T>(HttpContext context, TimeSpan limit, MemoryReservation memory, Parser<T> parse)
     {
@@ -105,7 +104,6 @@ internal static class RequestBody
         return memory;
     }
 
-    /// <summary>Parses a body.</summary>
     public delegate T Parser<T>(ReadOnlySpan<byte> body);
 
     /// <summary>Reserves the memory for the parsed values of a body, in addition to that for its bytes.</summary>

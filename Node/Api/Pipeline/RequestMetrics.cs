@@ -69,7 +69,6 @@ internal sealed partial class RequestMetrics(NodeInstruments instruments, AuditL
             .SetTag("distdb.node", node.Value);
 
     /// <summary>Reports a call like a request.</summary>
-    /// <param name="command">The name of its kind.</param>
     /// <param name="code">The HTTP status that its outcome would have.</param>
     /// <param name="started">The timestamp of its beginning.</param>
     public void EndCall(Activity? span, string command, int code, long started)

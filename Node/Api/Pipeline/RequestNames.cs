@@ -31,7 +31,6 @@ internal static class RequestNames
     public static T HasNoBody<T>(this T route)
         where T : IEndpointConventionBuilder => route.WithMetadata(new NoBody());
 
-    /// <summary>The query parameters that a route has declared.</summary>
     public static IEnumerable<string> ParametersOf(Endpoint route) =>
         (route.Metadata.GetMetadata<Names>() ?? _none).All.Except([KeyHeader, NamespaceHeader, "*"]).Select(n => n.TrimEnd('[', ']'));
 

@@ -10,7 +10,6 @@ namespace DistDb.Node.Api.Pipeline;
 /// </summary>
 internal static class StrictJson
 {
-    /// <summary>Options for reading a body.</summary>
     public static readonly JsonReaderOptions Options = new() { MaxDepth = 16 };
 
     public static RequestRejectedException Bad(string detail) => new(FailureCode.BadRequest, detail);
@@ -34,7 +33,6 @@ internal static class StrictJson
         }
     }
 
-    /// <summary>The error for a body with a syntax error.</summary>
     public static RequestRejectedException Invalid(ReadOnlySpan<byte> body, JsonException error)
     {
         var at = 0;

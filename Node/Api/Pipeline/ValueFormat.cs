@@ -4,9 +4,7 @@ using DistDb.Data.Core;
 namespace DistDb.Node.Api.Pipeline;
 
 /// <summary>How a protocol writes SQL values as JSON.</summary>
-/// <param name="Write">Writes a whole value.</param>
 /// <param name="BeginLong">Writes what precedes the string of a text or blob, and returns whether that has begun an object.</param>
-/// <param name="PadsBase64">Whether the base64 of blobs has padding.</param>
 internal sealed record ValueFormat(
     Action<Utf8JsonWriter, SqlValue> Write,
     Func<Utf8JsonWriter, SqlValueKind, bool> BeginLong,

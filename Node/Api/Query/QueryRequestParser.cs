@@ -332,7 +332,6 @@ internal static class QueryRequestParser
     }
 
     /// <param name="earlier">The statements that parameters may refer to; null if references are not allowed.</param>
-    /// <param name="references">Receives the references.</param>
     private static StatementParameters ReadParameters(
         ref Utf8JsonReader reader,
         string where,

@@ -18,7 +18,6 @@ internal abstract record QueryOutcome
     /// <param name="Index">The log index that they reflect.</param>
     /// <param name="First">The columns and the first rows.</param>
     /// <param name="Rest">The remaining rows, which the caller disposes; null if there are none.</param>
-    /// <param name="Limit">The request's time limit.</param>
     public sealed record Read(LogIndex Index, RowSet First, QueryRows? Rest, TimeSpan Limit) : QueryOutcome;
 
     /// <summary>It has written, or has failed.</summary>
@@ -27,7 +26,6 @@ internal abstract record QueryOutcome
     /// <summary>It is a write whose client does not wait.</summary>
     public sealed record Queued(DetachedRequest Write) : QueryOutcome;
 
-    /// <summary>The outcome of a request that has failed.</summary>
     public static Ended Fail(Failure failure) => new(new WriteResult.NotDone(failure));
 }
 

@@ -21,7 +21,6 @@ internal sealed class RowStreamWriter(ClusterTopology topology, RequestTimeouts 
     /// <param name="first">The columns and the first rows.</param>
     /// <param name="rest">The remaining rows, disposed here; null if there are none.</param>
     /// <param name="started">When the request arrived, as a <see cref="System.Diagnostics.Stopwatch"/> timestamp.</param>
-    /// <param name="limit">The request's time limit.</param>
     public async Task SendAsync(HttpContext context, LogIndex index, RowSet first, QueryRows? rest, long started, TimeSpan limit)
     {
         // Buffered rows block no other request, so the client may take as long as a request may last.

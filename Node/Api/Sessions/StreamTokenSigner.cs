@@ -21,7 +21,6 @@ internal sealed class StreamTokenSigner(Func<IReadOnlyList<byte[]>> getSecrets)
     /// <summary>The key of each secret that is still in use.</summary>
     private readonly ConditionalWeakTable<byte[], byte[]> _keys = [];
 
-    /// <summary>Returns the signed id of a transaction.</summary>
     public string Write(StreamId transaction)
     {
         Span<byte> content = stackalloc byte[StreamId.Bytes];

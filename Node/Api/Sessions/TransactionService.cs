@@ -15,8 +15,6 @@ namespace DistDb.Node.Api.Sessions;
 
 /// <summary>The next steps of an interactive transaction.</summary>
 /// <param name="Statements">Statements to execute in order, up to the first that fails; may be empty.</param>
-/// <param name="EndsWithCommit">Whether to commit after them.</param>
-/// <param name="EndsWithRollback">Whether to roll back after them.</param>
 /// <param name="Id">The commit's idempotency key, or null.</param>
 /// <param name="Counters">The counters of the client's connection; null to continue with those of the transaction.</param>
 /// <param name="Timeout">The time limit for each statement and for the commit; null for the node's default.</param>

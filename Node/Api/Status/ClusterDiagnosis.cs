@@ -30,7 +30,6 @@ internal sealed record Diagnosis(string Name, bool Ok, string Detail, string? Ad
     /// <inheritdoc cref="ProblemDefinition.Runbook"/>
     public string? Runbook => Definition?.Runbook;
 
-    /// <summary>Reports a problem.</summary>
     public static Diagnosis Of(ProblemKind problem, string detail, string advice)
     {
         var definition = ProblemDefinition.Of(problem);

@@ -13,7 +13,6 @@ internal sealed class ClusterSamples
     private readonly List<ClusterSample> _samples = [];
     private readonly Queue<Dictionary<int, NodeStatus>> _recent = new();
 
-    /// <summary>Adds a sample of the cluster's current status.</summary>
     public void Add(ClusterStatus cluster, DateTimeOffset now)
     {
         var nodes = cluster.Nodes.Where(n => n is { Reachable: true, Status: not null }).ToDictionary(n => n.Id, n => n.Status!);

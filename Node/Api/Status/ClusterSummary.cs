@@ -4,8 +4,6 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Api.Status;
 
 /// <summary>A readable summary of the cluster's state.</summary>
-/// <param name="Status">The status reported by one node.</param>
-/// <param name="Nodes">The health of each node.</param>
 /// <param name="Text">The summary in one or two sentences.</param>
 /// <param name="IsGood">Whether every node serves requests and a majority of voters is available.</param>
 internal sealed record ClusterSummary(

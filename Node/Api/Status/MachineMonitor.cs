@@ -5,7 +5,6 @@ using DistDb.Node.Requests;
 namespace DistDb.Node.Api.Status;
 
 /// <summary>Reads the state of this node's machine. Thread safe.</summary>
-/// <param name="local">The databases.</param>
 /// <param name="monitor">Measures the files.</param>
 /// <param name="directory">The tokens, which may expire.</param>
 /// <param name="certificateExpiresAt">Returns when the current certificate expires; null without TLS.</param>

@@ -204,7 +204,6 @@ internal sealed record BlockedWritesStatus(string Database, int Count, double Lo
 /// <param name="Waiting">The number of writes that are no conflicts.</param>
 /// <param name="Conflicts">The number of writes that the cluster has rejected.</param>
 /// <param name="Bytes">Their approximate size.</param>
-/// <param name="MaxBytes">Its limit.</param>
 internal sealed record OutboxStatus(int Waiting, int Conflicts, long Bytes, long MaxBytes);
 
 /// <summary>A node's scheduled backups.</summary>
@@ -228,19 +227,15 @@ internal sealed record BackupScheduleStatus(
 );
 
 /// <summary>A node's log archive.</summary>
-/// <param name="Target">Its directory or bucket.</param>
 /// <param name="IntervalS">Seconds after which a file is completed.</param>
 /// <param name="LagS">Seconds since the oldest entry that is not archived was committed, or since the node's start; zero for none.</param>
 /// <param name="LastFailure">Null if there was none since the node's start.</param>
 internal sealed record ArchiveStatus(string Target, double IntervalS, double LagS, FailureStatus? LastFailure);
 
 /// <summary>The progress of a snapshot that this node is fetching.</summary>
-/// <param name="ArrivedBytes">Received bytes.</param>
-/// <param name="TotalBytes">Total bytes.</param>
 internal sealed record SnapshotStatus(long ArrivedBytes, long TotalBytes);
 
 /// <summary>A database.</summary>
-/// <param name="Bytes">Size of its file.</param>
 internal sealed record DatabaseStatus(string Name, long Bytes);
 
 /// <summary>The versions of the program and its components.</summary>
@@ -255,7 +250,6 @@ internal sealed record VersionStatus(string Distdb, string Sqlite, string Dotnet
 
 /// <summary>The response of <c>GET /cluster</c>: all nodes, as the responding one knows them.</summary>
 /// <param name="Node">The node that responds.</param>
-/// <param name="Master">The master's node id.</param>
 /// <param name="Leader">The leader's node id, or null.</param>
 /// <param name="Nodes">All nodes, by id.</param>
 internal sealed record ClusterStatus(int Node, int Master, int? Leader, IReadOnlyList<ClusterMemberStatus> Nodes)
@@ -277,7 +271,6 @@ internal sealed record ClusterStatus(int Node, int Master, int? Leader, IReadOnl
 /// <param name="Suffrage"><c>voter</c>; <c>learner</c>, which has no vote until it is up to date; or <c>read_replica</c>.</param>
 /// <param name="Reachable">Whether it has sent a message within the last second; true for the node that responds.</param>
 /// <param name="LastContactMs">Milliseconds since its last message; null if there was none, 0 for the node that responds.</param>
-/// <param name="Status">Its last status, or null.</param>
 internal sealed record ClusterMemberStatus(
     int Id,
     string Address,

@@ -17,7 +17,6 @@ namespace DistDb.Node.Api.Status;
 /// </summary>
 internal sealed record NodeView
 {
-    /// <summary>The node's role in Raft.</summary>
     public required Role Role { get; init; }
 
     /// <inheritdoc cref="NodeReadiness.AwaitsRestore"/>
@@ -26,7 +25,6 @@ internal sealed record NodeView
     /// <inheritdoc cref="NodeAvailability.Wait"/>
     public string? Wait { get; init; }
 
-    /// <summary>The current term.</summary>
     public required Term Term { get; init; }
 
     /// <summary>The last entry that the node knows to be committed.</summary>
@@ -83,7 +81,6 @@ internal sealed record NodeView
     /// <summary>Counters since the node's start.</summary>
     public required CounterStatus Counters { get; init; }
 
-    /// <summary>The node's queues and their limits.</summary>
     public required QueueView Queue { get; init; }
 
     /// <summary>The offline writes in the node's outbox.</summary>
@@ -92,7 +89,6 @@ internal sealed record NodeView
     /// <inheritdoc cref="OfflineOptions.OutboxBytesMax"/>
     public required long OutboxBytesMax { get; init; }
 
-    /// <summary>The room on the node's disk.</summary>
     public required DiskRoom DiskRoom { get; init; }
 
     /// <inheritdoc cref="DiskWatch.IsHanging"/>

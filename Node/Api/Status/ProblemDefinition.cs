@@ -77,7 +77,6 @@ internal sealed record ProblemDefinition(ProblemKind Kind, string Check, Severit
     private const string Credentials = "certificates-tokens-and-secrets";
     private const string Backups = "backups-or-the-archive-fail";
 
-    /// <summary>One definition for each <see cref="ProblemKind"/>.</summary>
     public static IReadOnlyList<ProblemDefinition> All { get; } =
     [
         new(ProblemKind.NodeUnavailable, "nodes", Critical, "Not all nodes are available", "a-node-is-down"),

@@ -129,7 +129,6 @@ internal sealed class StatusBuilder(
         return JsonSerializer.SerializeToUtf8Bytes(Node(view, listsDatabases: false), NodeStatusJsonContext.Default.NodeStatus);
     }
 
-    /// <param name="listsDatabases">Whether to include this node's databases.</param>
     public ClusterStatus Cluster(bool listsDatabases = true) =>
         new(
             topology.Self.Value,

@@ -7,7 +7,6 @@ namespace DistDb.Node.Api.Status;
 /// <param name="Ancestors">The timelines from which it descends, the parent first.</param>
 internal sealed record TimelineStatus(Guid Id, IReadOnlyList<AncestorStatus> Ancestors)
 {
-    /// <summary>Describes a timeline.</summary>
     public static TimelineStatus Of(Timeline timeline) =>
         new(
             timeline.Id,
@@ -24,7 +23,6 @@ internal sealed record TimelineStatus(Guid Id, IReadOnlyList<AncestorStatus> Anc
             ]
         );
 
-    /// <summary>Reverses <see cref="Of"/>.</summary>
     public Timeline ToTimeline() =>
         new(
             Id,

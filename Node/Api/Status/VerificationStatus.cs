@@ -20,8 +20,6 @@ internal sealed record VerifyRequest
 /// <c>no_majority</c>.</param>
 /// <param name="Index">The log entry at which the last databases were compared.</param>
 /// <param name="At">The time, in UTC.</param>
-/// <param name="DurationMs">Its duration in milliseconds.</param>
-/// <param name="DatabaseCount">The number of compared databases.</param>
 /// <param name="Repair">Whether nodes that are not healthy replace their content.</param>
 /// <param name="Nodes">All members of the cluster.</param>
 internal sealed record VerificationStatus(

@@ -44,7 +44,6 @@ internal static class DatabaseStatement
 
     /// <summary>Returns the operation that creates or drops a database.</summary>
     /// <param name="text">The database's name as sent by the client.</param>
-    /// <param name="isCreate">Whether to create it.</param>
     /// <param name="isLenient">Whether it is no error if there is nothing to do.</param>
     /// <param name="foreignKeys">Whether a new database enforces foreign keys.</param>
     /// <param name="template">The name of the database to copy; null for an empty one.</param>

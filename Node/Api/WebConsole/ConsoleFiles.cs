@@ -26,7 +26,6 @@ internal static class ConsoleFiles
     public static bool Has(string name) => _resources.ContainsKey(name);
 
     /// <summary>Opens a file. Dispose the stream.</summary>
-    /// <param name="name">The name of an existing file.</param>
     public static Stream Open(string name) => _assembly.GetManifestResourceStream(_resources[name])!;
 
     private static string? ReadIndex()

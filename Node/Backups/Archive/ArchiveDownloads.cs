@@ -11,7 +11,6 @@ namespace DistDb.Node.Backups.Archive;
 /// </summary>
 /// <param name="folder">The directory for the downloaded and decrypted files; created on demand, and deleted with this object.</param>
 /// <param name="keys">The keys for encrypted segments, or null.</param>
-/// <param name="cancellation">Cancels all its work.</param>
 internal sealed class ArchiveDownloads(string folder, BackupKeys? keys = null, CancellationToken cancellation = default) : IDisposable
 {
     private readonly Dictionary<string, string> _decrypted = [];

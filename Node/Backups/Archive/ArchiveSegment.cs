@@ -12,7 +12,6 @@ namespace DistDb.Node.Backups.Archive;
 /// <param name="Node">The node that archived its log.</param>
 internal sealed partial record ArchiveSegment(string Path, Guid TimelineId, NodeId Node, LogIndex First, LogIndex Last)
 {
-    /// <summary>The start of all names.</summary>
     public const string NameStart = "distdb-log-";
 
     /// <summary>The suffix of a segment's file until it is closed.</summary>
@@ -24,7 +23,6 @@ internal sealed partial record ArchiveSegment(string Path, Guid TimelineId, Node
     /// <summary>Its last entry that belongs to the log being read. It is before <see cref="Last"/> if that log has branched off.</summary>
     public LogIndex LastUsed { get; init; } = Last;
 
-    /// <summary>The name of a segment's file.</summary>
     public static string NameOf(Guid timelineId, NodeId node, LogIndex first, LogIndex last) =>
         $"{NameStartOf(timelineId, node)}{first}-{last}.db";
 
@@ -51,7 +49,6 @@ internal sealed partial record ArchiveSegment(string Path, Guid TimelineId, Node
             new(long.Parse(name.Groups["last"].Value, CultureInfo.InvariantCulture))
         );
 
-    /// <summary>The start of the names of a node's files.</summary>
     public static string NameStartOf(Guid timelineId, NodeId node) => $"{NameStartOf(timelineId)}node{node}-";
 
     /// <summary>The start of the names of all nodes' files.</summary>

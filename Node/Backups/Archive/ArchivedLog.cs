@@ -87,7 +87,6 @@ internal sealed class ArchivedLog
     }
 
     /// <summary>Reads consecutive entries, up to the first gap.</summary>
-    /// <param name="from">The first entry.</param>
     /// <param name="lastWrite">The <see cref="LastWrite"/> before it, which the first segment must continue; null if unknown.</param>
     /// <exception cref="PointInTimeException">No segment with an entry can be read, or the segments contradict each other.</exception>
     /// <exception cref="DiskFullException">A download or a decrypted segment does not fit.</exception>

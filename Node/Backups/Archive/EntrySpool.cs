@@ -19,7 +19,6 @@ internal sealed class EntrySpool(string path) : IDisposable
     private readonly Dictionary<string, List<(long Index, long Offset, int Bytes)>> _places = [];
 
     /// <summary>Adds an entry, in any order.</summary>
-    /// <param name="archived">The entry.</param>
     /// <param name="names">The names under which it is found.</param>
     public void Add(ArchivedEntry archived, IEnumerable<string> names)
     {

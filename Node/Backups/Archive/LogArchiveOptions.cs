@@ -5,14 +5,12 @@ using DistDb.Node.Machine.Settings;
 namespace DistDb.Node.Backups.Archive;
 
 /// <summary>Settings for archiving a node's log.</summary>
-/// <param name="Folder">The directory for the archive.</param>
 /// <param name="Interval">A segment is closed this long after its first entry was added, or when it is large enough. Only entries in closed
 /// segments can be recovered.</param>
 internal sealed record LogArchiveOptions(string Folder, TimeSpan Interval)
 {
     public static TimeSpan DefaultInterval { get; } = TimeSpan.FromMinutes(1);
 
-    /// <summary>The valid values of <see cref="Interval"/>.</summary>
     public static SettingValues<TimeSpan> Intervals { get; } = SettingValues.Duration(TimeSpan.FromSeconds(1), TimeSpan.FromDays(1));
 
     /// <summary>

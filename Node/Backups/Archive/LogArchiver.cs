@@ -12,8 +12,6 @@ namespace DistDb.Node.Backups.Archive;
 /// not be deleted from the log. If a segment cannot be written, its entries are written to a new segment later, so no entry is lost.
 /// <para>Call <see cref="Sweep"/> on one thread at a time; <see cref="ArchivedIndex"/> is thread safe.</para>
 /// </summary>
-/// <param name="options">The directory and the interval.</param>
-/// <param name="applied">Returns the last applied entry.</param>
 /// <param name="timeline">Returns the cluster's timeline; null while nothing may be archived (see <see cref="ArchiveCheck"/>).</param>
 /// <param name="sqliteOf">Returns <see cref="ArchivedEntry.Sqlite"/> of an applied entry.</param>
 internal sealed class LogArchiver(

@@ -157,7 +157,6 @@ internal sealed partial class LogArchiving : IDisposable
     /// Archives the entries up to an index without waiting for the interval, so that a restore can use them. It gives up if the archive
     /// fails or is slow; the restore then says where the archive ends. Thread safe.
     /// </summary>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public async Task ArchiveAsync(LogIndex index, CancellationToken cancellationToken)
     {
         var began = _time.GetTimestamp();

@@ -8,7 +8,6 @@ namespace DistDb.Node.Backups.Archive;
 /// <param name="TimeMs">The time of that entry, in milliseconds since 1970 UTC.</param>
 /// <param name="BackupIndex">The last entry included in the backup.</param>
 /// <param name="EntryCount">The number of later entries that changed the database.</param>
-/// <param name="ForeignKeys">Whether the database enforces foreign keys.</param>
 /// <param name="IsOtherSqlite">Whether some entries were executed by a SQLite library that this process does not have. Effects that the
 /// cluster did not record may then differ.</param>
 internal sealed record PointInTimeResult(

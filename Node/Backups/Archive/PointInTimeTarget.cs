@@ -49,7 +49,6 @@ internal readonly partial record struct PointInTimeTarget
     /// </summary>
     public static PointInTimeTarget At(DateTimeOffset time) => new(null, time.ToUnixTimeMilliseconds());
 
-    /// <summary>Formats a time for messages.</summary>
     internal static string Describe(long timeMs) =>
         DateTimeOffset.FromUnixTimeMilliseconds(timeMs).UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
 

@@ -54,6 +54,5 @@ internal sealed class BackupKeys
     internal static byte[] IdOf(byte[] key, int bytes) =>
         HKDF.DeriveKey(HashAlgorithmName.SHA256, key, bytes, salt: [], info: [.. "distdb backup key id"u8]);
 
-    /// <summary>The key with an id, or null.</summary>
     internal byte[]? Find(byte[] id) => Array.Find(_keys, key => IdOf(key, id.Length).AsSpan().SequenceEqual(id));
 }

@@ -44,7 +44,6 @@ internal static class EncryptedFile
 
     /// <summary>Decrypts a file if it is encrypted.</summary>
     /// <param name="plainPath">A new file for the content. It is deleted after an error.</param>
-    /// <param name="keys">The keys, or null.</param>
     /// <returns>The file with the content: <paramref name="plainPath"/>, or <paramref name="path"/> if it is not encrypted.</returns>
     /// <exception cref="InvalidDataException">The key is missing, the file was changed or cut, or the keys allow no plain file.</exception>
     /// <exception cref="IOException">A file cannot be read or written.</exception>

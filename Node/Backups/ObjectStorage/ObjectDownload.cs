@@ -5,7 +5,6 @@ using DistDb.Node.Machine.Disk;
 namespace DistDb.Node.Backups.ObjectStorage;
 
 /// <summary>Reads a large object. If the connection fails, the download continues where it ended.</summary>
-/// <param name="name">The name of the object.</param>
 internal sealed class ObjectDownload(ObjectStore store, string name, ObjectDescription description)
 {
     private const int BufferBytes = 128 << 10;
@@ -19,7 +18,6 @@ internal sealed class ObjectDownload(ObjectStore store, string name, ObjectDescr
     private static readonly TimeSpan _retryInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>Saves an object to a new file.</summary>
-    /// <param name="name">The name of the object.</param>
     /// <param name="path">The file, which is deleted after an error.</param>
     /// <param name="onProgress">Called with the bytes received and the total; may be null.</param>
     /// <exception cref="ObjectStoreException">The object does not exist or is damaged, or the store failed repeatedly.</exception>

@@ -11,13 +11,11 @@ internal sealed partial record ObjectLocation(string Bucket, string Prefix)
     /// <summary>Whether a text is meant as an object location and not as a path.</summary>
     public static bool IsLocation(string text) => text.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase);
 
-    /// <summary>Parses a location; null if it is invalid.</summary>
     public static ObjectLocation? TryParse(string text) =>
         Locations().Match(text) is { Success: true } match
             ? new(match.Groups["bucket"].Value, match.Groups["prefix"].Value.Trim('/'))
             : null;
 
-    /// <summary>The key of an object in this directory.</summary>
     public string KeyOf(string name) => Prefix.Length == 0 ? name : $"{Prefix}/{name}";
 
     /// <summary>The location of an object in this directory, for messages.</summary>

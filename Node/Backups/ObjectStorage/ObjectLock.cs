@@ -7,7 +7,6 @@ namespace DistDb.Node.Backups.ObjectStorage;
 /// it has lost the lock. The lock is an object with its holder and a number that changes with each write.
 /// </summary>
 /// <param name="store">The store, which must support conditional writes.</param>
-/// <param name="name">The name of the object.</param>
 /// <param name="holder">The name of this node, without a space.</param>
 internal sealed class ObjectLock(ObjectStore store, string name, string holder)
 {

@@ -13,7 +13,6 @@ internal abstract class ObjectStore(ObjectLocation location, TimeProvider time) 
     /// <summary>The directory.</summary>
     public ObjectLocation Location { get; } = location;
 
-    /// <summary>The clock.</summary>
     public TimeProvider Time { get; } = time;
 
     /// <summary>The longest time for a request, and between two reads of an object's content.</summary>
@@ -30,7 +29,6 @@ internal abstract class ObjectStore(ObjectLocation location, TimeProvider time) 
     public abstract void Dispose();
 
     /// <summary>Creates the stream for a large object. Sends no requests.</summary>
-    /// <param name="name">The name of the object.</param>
     /// <param name="bytesExpected">The approximate size of the object, which determines the size of the parts.</param>
     /// <param name="outageMax">How long the store may fail before the upload is given up.</param>
     public abstract ObjectUpload BeginUpload(string name, long bytesExpected, TimeSpan outageMax);

@@ -8,7 +8,6 @@ namespace DistDb.Node.Cluster.Consensus;
 /// <param name="Membership">The newest configuration in the log, committed or not; the one from the command line until there is
 /// one.</param>
 /// <param name="MembershipIndex">The index of that configuration; zero if it is from the command line or its entry was truncated.</param>
-/// <param name="IsCommitted">Whether the configuration is committed.</param>
 /// <param name="IsNew">Whether it was created while this process ran, see <see cref="StartupCommitPoint"/>.</param>
 /// <param name="Followers">At the leader, the progress of each other member; otherwise empty.</param>
 internal sealed record ClusterView(

@@ -64,7 +64,6 @@ internal sealed class HeartbeatRepeater : IDisposable
     }
 
     /// <summary>Marks the beginning of a write. Dispose the result when the write has ended.</summary>
-    /// <param name="bytes">The size of the write.</param>
     public Writing During(long bytes)
     {
         lock (_lock)

@@ -14,6 +14,5 @@ internal sealed record Leadership(Term Term, NodeId? Leader, Role Role, LogIndex
 
     public bool IsLeader => Role == Role.Leader;
 
-    /// <summary>Whether this node is the leader of the given term.</summary>
     public bool Leads(Term term) => IsLeader && Term == term;
 }

@@ -98,8 +98,6 @@ internal sealed class RaftLoop : IDisposable
     // The timestamp of the last pass with a known leader, or of the start.
     private long _hadLeaderAt;
 
-    /// <param name="transport">Sends messages to the peers.</param>
-    /// <param name="preference">Which voters should lead.</param>
     /// <param name="events">Receives the loop's events while it runs.</param>
     public RaftLoop(
         RaftNode core,
@@ -193,8 +191,6 @@ internal sealed class RaftLoop : IDisposable
     /// <summary>
     /// Proposes a command in a term. The calling thread may have to write the entry to the disk, and must hold no lock.
     /// </summary>
-    /// <param name="term">The term.</param>
-    /// <param name="data">The command.</param>
     /// <param name="placed">Called within this loop: with the entry's index before it can be committed, or with null if it is
     /// rejected.</param>
     public void Propose(Term term, ReadOnlyMemory<byte> data, Action<LogIndex?> placed)
@@ -257,14 +253,12 @@ internal sealed class RaftLoop : IDisposable
     public void RaiseLogFormat() => Post(new RaiseFormatInput());
 
     /// <summary>Allows the log to be truncated up to an index, because the database has stored its effects durably.</summary>
-    /// <param name="durable">The index.</param>
     /// <param name="tailBytes">The bytes of entries to keep regardless.</param>
     public void AllowTrim(LogIndex durable, long tailBytes) => Volatile.Write(ref _truncation, new(durable, tailBytes));
 
     /// <summary>
     /// Whether a snapshot can be installed; see <see cref="RaftNode.MayInstall"/>. Must not be called within this loop.
     /// </summary>
-    /// <param name="snapshot">The snapshot.</param>
     /// <param name="lacking">An entry that must not be in this node's log, or null.</param>
     public Task<bool> MayInstallAsync(ReceivedSnapshot snapshot, (LogIndex Index, Term Term)? lacking)
     {
@@ -276,7 +270,6 @@ internal sealed class RaftLoop : IDisposable
     /// <summary>
     /// Continues after an installed snapshot's entry. The change is on disk when the task completes. Must not be called within this loop.
     /// </summary>
-    /// <param name="index">The entry.</param>
     /// <param name="replaceLog">Extends or replaces the log so that it reaches that entry. Called within this loop.</param>
     public Task InstallSnapshotAsync(LogIndex index, Action<RaftStorage> replaceLog)
     {

@@ -32,7 +32,6 @@ internal sealed record FileHealth
     /// <summary>The entry that a copy of the cluster's file must include, because clients saw it or the log begins there.</summary>
     public LogIndex MinIndex { get; private init; }
 
-    /// <summary>The mark in the file, or null.</summary>
     public FileMark? Mark { get; private init; }
 
     /// <summary>
@@ -100,7 +99,6 @@ internal sealed record FileHealth
         : 0;
 
     /// <summary>The error for a request that the file may not serve.</summary>
-    /// <param name="name">The file's database.</param>
     /// <param name="hasAlarm">Whether that database is under an <see cref="Alarm"/>.</param>
     public Failure Explain(string name, bool hasAlarm)
     {

@@ -52,7 +52,6 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
     /// <summary>Whether all files were set aside, so that nothing is applied until a snapshot is installed.</summary>
     public bool IsReplacingAll => Of(DatabaseName.Cluster).State == ContentState.Missing;
 
-    /// <summary>The health of one file.</summary>
     public FileHealth Of(string name) => _files.GetValueOrDefault(name, FileHealth.Good);
 
     /// <inheritdoc cref="FileHealth.CanServe"/>

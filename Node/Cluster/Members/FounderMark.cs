@@ -48,7 +48,6 @@ internal sealed class FounderMark(NodeFolder folder)
     }
 
     /// <summary>Handles a node of another cluster that has this node as a member, with an earlier log. Thread safe.</summary>
-    /// <param name="peer">That node's id.</param>
     /// <param name="address">Its URL.</param>
     /// <returns>Why this node must stop; null if it is not a founder.</returns>
     /// <exception cref="IOException">The disk failed.</exception>

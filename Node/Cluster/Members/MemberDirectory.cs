@@ -23,7 +23,6 @@ internal sealed class MemberDirectory(NodeId self, ClusterSettings settings, IPe
     // The addresses recorded before this process started; for members added later, their first recorded address.
     private Membership _before = known;
 
-    /// <summary>This node.</summary>
     public NodeId Self => self;
 
     /// <inheritdoc cref="MaintenanceOptions.PostponesUpgrade"/>

@@ -7,8 +7,6 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Cluster.Members;
 
 /// <summary>Collects what the leader knows about the members, for <see cref="MembershipPolicy"/>. Thread safe.</summary>
-/// <param name="master">Returns the master.</param>
-/// <param name="missing">The databases that this node lacks.</param>
 /// <param name="removeDeadAfter">See <see cref="MaintenanceOptions.RemoveDeadAfter"/>.</param>
 internal sealed class MembershipObserver(
     NodeId self,

@@ -171,7 +171,6 @@ internal static class MembershipPolicy
         static (Membership?, Failure?) Refuse(string why) => (null, new(FailureCode.Conflict, why));
     }
 
-    /// <summary>The error for a node that is not a member.</summary>
     public static Failure NoSuchNode(NodeId node, Membership current) =>
         new(FailureCode.NoSuchNode, $"Node {node} is not a member of the cluster; its members are {current}. Nothing was done.");
 
@@ -256,7 +255,6 @@ internal static class MembershipPolicy
 }
 
 /// <summary>What the leader knows when it checks the membership.</summary>
-/// <param name="LogId">The id of its log.</param>
 /// <param name="Master">The node that accepts schema changes.</param>
 /// <param name="IsNewLeader">Whether it was elected only a moment ago.</param>
 /// <param name="Met">

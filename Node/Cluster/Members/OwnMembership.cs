@@ -18,7 +18,6 @@ internal sealed class OwnMembership(
     // Stays set, because a new member first receives the old entries of the log, whose configurations do not contain it.
     private volatile bool _isNewcomer;
 
-    /// <summary>This node.</summary>
     public NodeId Self => directory.Self;
 
     /// <summary>The id of this node's log. A node with a new log is a new member.</summary>
@@ -46,10 +45,8 @@ internal sealed class OwnMembership(
     /// <summary>The nodes that this node has to meet before it may vote, as sentences with advice; null if there are none.</summary>
     public string? Wait => WaitForFounders ?? WaitForVoters;
 
-    /// <summary>The ids of the members.</summary>
     public IReadOnlyList<int> MemberIds => [.. directory.Membership.Members.Select(member => member.Id.Value)];
 
-    /// <summary>The ids of the voters.</summary>
     public IReadOnlyList<int> VoterIds => [.. directory.Membership.Voters.Select(voter => voter.Value)];
 
     /// <summary>

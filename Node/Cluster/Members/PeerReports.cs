@@ -21,7 +21,6 @@ internal sealed class PeerReports(IPeerTransport transport, TimeProvider time)
     private readonly ConcurrentDictionary<NodeId, long> _receivedAtMs = new();
     private readonly ConcurrentDictionary<NodeId, NodeReport> _reports = new();
 
-    /// <summary>Stores a peer's report.</summary>
     public void Receive(NodeId from, NodeReport report)
     {
         if (report.IsCopying || report.Holdings.Last != HoldingsOf(from)?.Last)

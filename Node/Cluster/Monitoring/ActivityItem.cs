@@ -48,7 +48,6 @@ internal sealed record ActivityItem(
     public static Failure Cancellation(string what) =>
         new(FailureCode.Cancelled, $"The {what} was cancelled by a user, and has changed nothing.");
 
-    /// <summary>Describes a write, or the commit of a transaction.</summary>
     public static ActivityItem Of(WriteCommand write, TimeSpan age) =>
         new(
             ActivityId.Of(write),
@@ -65,7 +64,6 @@ internal sealed record ActivityItem(
             TokenId = write.TokenId,
         };
 
-    /// <summary>Limits the length of SQL.</summary>
     public static string Shorten(string sql) =>
         sql.Length <= SqlLengthMax ? sql : $"{sql[..(char.IsHighSurrogate(sql[SqlLengthMax - 1]) ? SqlLengthMax - 1 : SqlLengthMax)]}...";
 

@@ -10,7 +10,6 @@ internal sealed class LatencyWindow(TimeProvider time)
     private LatencyHistogram _last = new();
     private long _second;
 
-    /// <summary>Adds a request.</summary>
     public void Add(TimeSpan latency)
     {
         lock (_lock)

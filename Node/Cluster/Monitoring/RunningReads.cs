@@ -93,7 +93,6 @@ internal sealed class RunningReads(NodeId self, StatementStatistics statistics, 
         /// <summary>The rows that it has scanned without an index so far.</summary>
         public long ScannedRows { get; set; }
 
-        /// <summary>Its error, or null.</summary>
         public FailureCode? Failure { get; set; }
 
         public void Dispose()

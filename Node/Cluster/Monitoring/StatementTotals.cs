@@ -8,7 +8,6 @@ namespace DistDb.Node.Cluster.Monitoring;
 /// <param name="TotalMs">The time of all calls, including their waiting.</param>
 /// <param name="Rows">The rows that they have returned or changed.</param>
 /// <param name="ScannedRows">The rows that they have scanned without an index.</param>
-/// <param name="Errors">The calls that failed.</param>
 /// <param name="Conflicts">The failed calls whose error was <c>busy</c>.</param>
 internal sealed record StatementTotals(
     string Database,

@@ -25,8 +25,6 @@ internal sealed class OpenPins(DatabaseCache databases, DatabaseList list)
     public bool Separates(long earlier, long later) => _open.Any(snapshot => earlier <= snapshot.Index && snapshot.Index < later);
 
     /// <summary>Called before an entry creates, changes or deletes a file.</summary>
-    /// <param name="name">The file.</param>
-    /// <param name="index">The entry.</param>
     /// <param name="timeMs">Its time, in milliseconds since 1970 UTC.</param>
     public void Preserve(string name, long index, long timeMs)
     {

@@ -30,7 +30,6 @@ internal sealed unsafe class PageReader : IDisposable
     /// <summary>The size of the file, in bytes.</summary>
     public long ByteCount { get; }
 
-    /// <summary>Whether all pieces were read.</summary>
     public bool IsComplete => _isDone && _pieces.Count == 0;
 
     private Sqlite3 Sqlite => _source.Sqlite;

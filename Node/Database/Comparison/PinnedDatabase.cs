@@ -41,10 +41,8 @@ internal sealed class PinnedDatabase : IDisposable
         _requestTimeout = requestTimeout;
     }
 
-    /// <summary>The database's name.</summary>
     public string Name { get; }
 
-    /// <summary>The file's mark, or null.</summary>
     public FileMark? Mark { get; private init; }
 
     /// <summary>The number of rows that <see cref="Digest"/> has read so far. Thread safe.</summary>
@@ -108,7 +106,6 @@ internal sealed class PinnedDatabase : IDisposable
     /// <param name="checksIndexes">Whether to compare each index with its table, which takes many times longer than the other
     /// checks.</param>
     /// <param name="cancellationToken">Cancels within a moment.</param>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
     /// <exception cref="StorageFailedException">The disk or the memory failed, which does not mean that the content is damaged.</exception>
     public DatabaseDigest Digest(bool checksIndexes = true, CancellationToken cancellationToken = default) =>
         Run(

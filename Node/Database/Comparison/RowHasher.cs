@@ -20,7 +20,6 @@ internal sealed unsafe class RowHasher
     private byte[] _buffer = new byte[512];
     private int _length;
 
-    /// <summary>Hashes the current row.</summary>
     public UInt128 Hash(WideQuery row)
     {
         _length = 0;

@@ -24,7 +24,6 @@ internal static class BackupFile
     /// <summary>Creates a backup from a page-by-page copy, which is deleted.</summary>
     /// <param name="copy">The result of <see cref="Comparison.PinnedDatabase.CopyTo"/>.</param>
     /// <param name="path">The file to create.</param>
-    /// <param name="description">The description to store in it.</param>
     /// <param name="extensions">The extensions that the database may use; null for none.</param>
     /// <param name="compacts">False if the backup is imported at once, which compacts it anyway.</param>
     /// <exception cref="StorageFailedException">A file could not be read or written.</exception>
@@ -163,8 +162,6 @@ internal static class BackupFile
 /// <summary>Describes a backup.</summary>
 /// <param name="Index">The last log entry that the copy includes.</param>
 /// <param name="TimeMs">That entry's time, in milliseconds since 1970 UTC.</param>
-/// <param name="TimelineId">The id of that entry's timeline.</param>
-/// <param name="ForeignKeys">Whether the database enforces foreign keys.</param>
 /// <param name="SqliteVersion">The version of SQLite that executed its writes; null if unknown.</param>
 internal sealed record BackupDescription(
     string Database,

@@ -9,7 +9,6 @@ namespace DistDb.Node.Database.Files;
 /// position name    a line for each database
 /// </code>
 /// </summary>
-/// <param name="Index">The entry.</param>
 /// <param name="TimeMs">The latest time of all entries up to it, or a later one, in milliseconds since 1970 UTC.</param>
 /// <param name="Positions">The last entry that each database is known to have on disk. A file without it was replaced by an older copy.
 /// Databases that are missing here must be examined.</param>

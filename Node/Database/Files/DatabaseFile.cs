@@ -12,7 +12,6 @@ namespace DistDb.Node.Database.Files;
 /// <summary>Operations on closed database files and their directories: copy, inspect and replace.</summary>
 internal static class DatabaseFile
 {
-    /// <summary>The extension of database files.</summary>
     public const string Extension = ".db";
 
     private const string ListName = "databases";
@@ -22,7 +21,6 @@ internal static class DatabaseFile
     /// <summary>Reports the path of each file that <see cref="FlushLog"/> has synced, so that a simulated power failure keeps it.</summary>
     internal static event Action<string>? LogFlushed;
 
-    /// <summary>The path of a database's file in a directory.</summary>
     public static string PathIn(string folder, string name) => Path.Combine(folder, name + Extension);
 
     /// <summary>Whether a file starts like a SQLite database.</summary>
@@ -59,7 +57,6 @@ internal static class DatabaseFile
         ReadRow(path, "SELECT members FROM _distdb_membership") is [byte[] members] ? members : null;
 
     /// <summary>The error for a file that must be replaced.</summary>
-    /// <param name="path">The file.</param>
     /// <param name="reason">Why, as a clause.</param>
     public static StorageFailedException Damaged(string path, string reason) =>
         new($"The database {path} cannot be used: {reason}.", SqliteErrors.Corrupt, reason) { Path = path };
@@ -88,7 +85,6 @@ internal static class DatabaseFile
     /// Prepares a directory for <see cref="ReplaceFolder"/> by storing a checkpoint and a list of its files. Both are on disk when this
     /// returns.
     /// </summary>
-    /// <param name="folder">The directory.</param>
     /// <param name="index">The last entry that its databases include.</param>
     /// <param name="positions">
     /// The last entries of the databases. Databases that are not in this directory keep their files in the directory that is being
@@ -279,7 +275,6 @@ internal static class DatabaseFile
         }
     }
 
-    /// <summary>Whether a file contains idempotency keys.</summary>
     internal static bool HasKeys(SqliteConnection connection) =>
         InternalTables(connection, "main").Contains(InternalSchema.Requests)
         && PlainSqlite.Texts(connection, $"SELECT '' FROM {InternalSchema.Requests} WHERE key <> '' LIMIT 1").Count > 0;

@@ -49,7 +49,6 @@ internal sealed class FileBudget : IDisposable
     public CancellationToken Ended => _end.Token;
 
     /// <summary>Runs statements on the calling thread. False if they were stopped or skipped.</summary>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public bool TryRun(SqliteConnection connection, Action work)
     {
         var limits = new StatementLimits(share: null, _time);
@@ -65,7 +64,6 @@ internal sealed class FileBudget : IDisposable
     }
 
     /// <inheritdoc cref="TryRun(SqliteConnection, Action)"/>
-    /// <param name="limits">The limits of the statements' connection.</param>
     /// <param name="work">Runs the statements.</param>
     public bool TryRun(StatementLimits limits, Action work)
     {

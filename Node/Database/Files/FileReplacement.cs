@@ -17,7 +17,6 @@ internal static class FileReplacement
     public static string DraftOf(string path) => path + DraftSuffix;
 
     /// <summary>Moves the new file next to the database, which may still be open. <see cref="Complete"/> must follow.</summary>
-    /// <param name="path">The database's file.</param>
     /// <param name="closedFile">The new file, without a write-ahead log.</param>
     /// <exception cref="IOException">It failed; the next start has the old or the new content.</exception>
     public static void Commit(string path, string closedFile) => Move(closedFile, DraftOf(path), path + CommittedSuffix);

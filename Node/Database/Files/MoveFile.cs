@@ -11,7 +11,6 @@ namespace DistDb.Node.Database.Files;
 /// keys have results, and a table with one blob. That is the version of its format, the <see cref="Arrival"/>, and the digests of the
 /// content at the source.
 /// </summary>
-/// <param name="Backup">Describes the backup.</param>
 /// <param name="Arrival">The move, with the database's tokens and saved queries.</param>
 /// <param name="Digests">One text for each table, which the target must compute too.</param>
 internal sealed record MoveFile(BackupDescription Backup, Arrival Arrival, IReadOnlyList<string> Digests)

@@ -154,7 +154,6 @@ internal static class PlainSqlite
         Run(connection, $"ATTACH $file AS {schema}", path);
     }
 
-    /// <summary>Sets one of <see cref="SqliteConfig"/>.</summary>
     public static void Configure(SqliteConnection connection, int option, int value)
     {
         if (raw.sqlite3_db_config(connection.Handle, option, value, out var now) != raw.SQLITE_OK || now != value)

@@ -20,7 +20,6 @@ internal sealed class StagedDrafts(DatabaseCache databases)
     private readonly ConcurrentDictionary<string, long> _assembled = [];
 
     /// <summary>Adds a few missing pieces to a draft. Does nothing unless the database is a staging database.</summary>
-    /// <param name="name">The database.</param>
     /// <param name="writer">Its writer, without an open entry.</param>
     /// <returns>Whether pieces may still be missing.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>

@@ -43,7 +43,6 @@ internal sealed class ReadPool : IDisposable
     private bool _isClosed;
 
     /// <param name="path">A file that a <see cref="Writes.DatabaseWriter"/> has opened before.</param>
-    /// <param name="foreignKeys">Whether the database enforces foreign keys.</param>
     public ReadPool(string path, DatabaseOptions options, bool foreignKeys = true)
     {
         _foreignKeys = foreignKeys;
@@ -73,7 +72,6 @@ internal sealed class ReadPool : IDisposable
     /// <param name="onlyCompiles">Whether no query is executed.</param>
     /// <param name="share">The client's share; see <see cref="SharedLimit.ShareOf"/>.</param>
     /// <returns>Null if the time limit is reached.</returns>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public ValueTask<ReaderThreads.Slot?> EnterAsync(
         bool onlyCompiles,
         string? share,
@@ -93,8 +91,6 @@ internal sealed class ReadPool : IDisposable
     /// Runs a query on the calling thread as soon as a connection is free, or finds that the statement is not a query. For results of more
     /// than a few hundred kilobytes, the connection stays in use until the caller has read the rest.
     /// </summary>
-    /// <param name="cancellationToken">Cancels the wait and the query.</param>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
     /// <exception cref="ObjectDisposedException">The pool was closed, possibly during the query.</exception>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public async Task<ReadOutcome> QueryAsync(Statement statement, ReadLimits limits, CancellationToken cancellationToken)
@@ -160,7 +156,6 @@ internal sealed class ReadPool : IDisposable
 
     /// <summary>Reads the next changes of the database as soon as a connection is free.</summary>
     /// <inheritdoc cref="DatabaseReader.ReadChanges" path="/param"/>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
     /// <exception cref="ObjectDisposedException">The pool is closed.</exception>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public Task<ChangeReading> ReadChangesAsync(ChangePosition after, long bytesMax, CancellationToken cancellationToken) =>
@@ -186,7 +181,6 @@ internal sealed class ReadPool : IDisposable
     }
 
     /// <summary>Returns a statement's parameters and columns, or why it cannot be compiled. It does not wait for queries.</summary>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
     /// <exception cref="ObjectDisposedException">The pool is closed.</exception>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public async Task<ReadOutcome> DescribeAsync(string sql, ReadLimits limits, CancellationToken cancellationToken)

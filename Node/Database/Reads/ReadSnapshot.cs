@@ -47,7 +47,6 @@ internal sealed class ReadSnapshot : IDisposable
 
     /// <summary>Reads all rows of a query.</summary>
     /// <param name="statement">A single statement; a write is not executed.</param>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public ReadOutcome Query(Statement statement, ReadLimits limits, CancellationToken cancellationToken)
     {

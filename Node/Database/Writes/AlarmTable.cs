@@ -40,7 +40,6 @@ internal sealed class AlarmTable(Connection connection)
         }
     }
 
-    /// <summary>Ends an entry.</summary>
     public void EndEntry(bool isCommitted) => (Committed, _changed) = ((isCommitted ? _changed : null) ?? Committed, null);
 
     /// <summary>Updates a database's alarm after an operation on that database has succeeded in an entry.</summary>

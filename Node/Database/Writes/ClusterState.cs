@@ -55,7 +55,6 @@ internal sealed class ClusterState(Connection connection)
     /// <summary>The cluster's id; null before the entry that sets it.</summary>
     public Guid? Id { get; private set; }
 
-    /// <summary>The master.</summary>
     public int MasterNode { get; private set; }
 
     /// <summary>Which nodes accept schema changes.</summary>
@@ -67,16 +66,12 @@ internal sealed class ClusterState(Connection connection)
     /// <summary>The last entry with a <see cref="ResetTimeOperation"/>; 0 if there is none.</summary>
     public long TimeResetIndex { get; private set; }
 
-    /// <summary>The list of databases.</summary>
     public DatabaseRegistry Registry { get; } = new(connection);
 
-    /// <summary>The tokens of clients.</summary>
     public TokenTable Tokens { get; } = new(connection);
 
-    /// <summary>The saved queries of all databases.</summary>
     public SavedQueryTable Queries { get; } = new(connection);
 
-    /// <summary>The moves of databases to and from other clusters.</summary>
     public MoveTable Moves { get; } = new(connection);
 
     /// <summary>The timeline, and the origins of databases.</summary>

@@ -90,7 +90,6 @@ internal sealed class DatabaseWriter : IDisposable
         );
     }
 
-    /// <summary>The path of the file.</summary>
     public string Path => _connection.Path;
 
     /// <summary>The last log entry that the content includes, as of the last commit.</summary>
@@ -116,7 +115,6 @@ internal sealed class DatabaseWriter : IDisposable
     /// </summary>
     public bool TransactionLost => _stage.Current == WriterStage.EntryLost;
 
-    /// <summary>Whether an entry is open.</summary>
     public bool HasEntry => _stage.HasEntry;
 
     /// <inheritdoc cref="Connection.HasMoved"/>
@@ -134,7 +132,6 @@ internal sealed class DatabaseWriter : IDisposable
     /// <inheritdoc cref="TransactionSteps"/>
     public TransactionSteps Steps { get; }
 
-    /// <summary>The state of its write-ahead log.</summary>
     internal WriteAheadLog Wal { get; }
 
     /// <summary>The cluster's state, if this is the cluster's file; otherwise null.</summary>

@@ -11,9 +11,7 @@ internal sealed class EntryTransaction
 {
     private readonly DatabaseLease _lease;
 
-    /// <param name="name">The file.</param>
     /// <param name="lease">Keeps the file open. The transaction takes ownership of the lease.</param>
-    /// <param name="context">The entry.</param>
     /// <inheritdoc cref="DatabaseWriter.Begin" path="/exception"/>
     public EntryTransaction(string name, DatabaseLease lease, EntryContext context)
     {
@@ -24,7 +22,6 @@ internal sealed class EntryTransaction
     /// <summary>The database, or <see cref="DatabaseName.Cluster"/>.</summary>
     public string Name { get; }
 
-    /// <summary>The file's writer.</summary>
     public DatabaseWriter Writer => _lease.Writer;
 
     /// <summary>The values that the entry provides to its statements.</summary>

@@ -33,7 +33,6 @@ internal sealed record ExecutionScope(ExecutionMode Mode, WriteRights Rights, Ti
     /// <summary>Whether the statements run for a client, not from the log, so their temporary files must leave room for backups.</summary>
     public bool IsOfClient { get; init; } = Mode != ExecutionMode.Replay;
 
-    /// <summary>Whether the statements' rows are returned.</summary>
     public bool CollectsRows { get; private init; }
 
     /// <summary>The scope of a write in an entry. The leader and all replicas get the same time and random numbers from it.</summary>

@@ -52,7 +52,6 @@ internal sealed class LineageTable(Connection connection)
         }
     }
 
-    /// <summary>Ends an entry.</summary>
     public void EndEntry(bool isCommitted) => (Committed, _changed) = ((isCommitted ? _changed : null) ?? Committed, null);
 
     /// <summary>Records an operation that has succeeded.</summary>

@@ -34,12 +34,9 @@ internal sealed class MoveTable(Connection connection)
         (Committed, _changed) = (moves.ToImmutable(), null);
     }
 
-    /// <summary>Ends an entry.</summary>
     public void EndEntry(bool isCommitted) => (Committed, _changed) = ((isCommitted ? _changed : null) ?? Committed, null);
 
     /// <summary>Why the move of a database does not allow an operation on it, or null.</summary>
-    /// <param name="name">The operation's database.</param>
-    /// <param name="operation">The operation.</param>
     /// <param name="exists">Whether this cluster has the database's file.</param>
     public Failure? FindRefusal(string name, Operation operation, bool exists)
     {

@@ -11,7 +11,6 @@ namespace DistDb.Node.Database.Writes;
 /// </summary>
 internal sealed class QueryHistory(Connection connection)
 {
-    /// <summary>Maximum length of a stored query, in characters.</summary>
     public const int QueryLengthMax = 8192;
 
     /// <summary>The format of times: UTC, and sortable as text.</summary>

@@ -24,7 +24,6 @@ namespace DistDb.Node.Database.Writes;
 /// <see cref="WriteSavepoint"/>. If a statement fails, the caller rolls that savepoint back, unless the transaction is interactive.</para>
 /// </summary>
 /// <param name="options">The limits of clients' statements.</param>
-/// <param name="foreignKeys">Whether the database enforces foreign keys.</param>
 internal sealed class StatementExecutor(
     Connection connection,
     StatementCache cache,
@@ -621,7 +620,6 @@ internal sealed class StatementExecutor(
 
 /// <summary>The result of a statement on the writer.</summary>
 /// <param name="Result">Its result if it succeeded; otherwise null.</param>
-/// <param name="Failure">Why it failed, or null.</param>
 internal readonly record struct StatementOutcome(StatementResult? Result, Failure? Failure, InteractiveStatementKind Kind);
 
 /// <summary>What a statement of an interactive transaction did.</summary>

@@ -20,7 +20,6 @@ internal sealed record StoredToken(
     /// <summary>Bytes of the hash that make up the <see cref="Id"/>.</summary>
     public const int IdBytes = 16;
 
-    /// <summary>The maximum number of <see cref="Databases"/> in a token.</summary>
     public const int DatabasesMax = 100;
 
     private const int NameLengthMax = 64;
@@ -42,7 +41,6 @@ internal sealed record StoredToken(
     /// </summary>
     public bool MayTakeLong => Role >= TokenRole.Schema && Databases.Count == 0;
 
-    /// <summary>The <see cref="Id"/> of the token with a hash.</summary>
     public static string IdOf(ReadOnlySpan<byte> hash) => Convert.ToHexStringLower(hash[..IdBytes]);
 
     /// <summary>A client with a token, or without one.</summary>
@@ -94,7 +92,6 @@ internal sealed record StoredToken(
     public bool MaySee(long index, long timeMs) =>
         Role == TokenRole.Admin || (CreatedIndex is { } created ? index > created : timeMs >= CreatedMs);
 
-    /// <summary>Whether it has expired.</summary>
     public bool HasExpired(DateTimeOffset now) => now.ToUnixTimeMilliseconds() >= ExpiresMs;
 
     /// <summary>Whether the token gives access to the database that now has this name. A drop removes the name from all tokens.</summary>

@@ -88,7 +88,6 @@ internal sealed class TableRepacker(Connection connection)
     }
 
     /// <summary>The statements that copy a table's rows aside, and those that replace its rows with the copy.</summary>
-    /// <param name="columns">The columns to copy, as SQL.</param>
     private static (string[] Save, string[] Restore) Copy(string table, List<string> columns, string copy)
     {
         var (names, copied) = (string.Join(", ", columns), string.Join(", ", columns.Select((_, i) => $"c{i}")));

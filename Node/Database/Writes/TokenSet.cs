@@ -20,7 +20,6 @@ internal sealed class TokenSet
     private TokenSet(ImmutableList<StoredToken> byName, Index<string> byId, Index<string> byDatabase, Index<long> byExpiry) =>
         (_byName, _byId, _byDatabase, _byExpiry) = (byName, byId, byDatabase, byExpiry);
 
-    /// <summary>A set without tokens.</summary>
     public static TokenSet Empty { get; } =
         new(
             [],
@@ -104,7 +103,6 @@ internal sealed class TokenSet
     /// <summary>The tokens after a committed operation. A database that moved away counts as dropped; expired tokens are kept.</summary>
     /// <param name="operation">Null for a write of statements.</param>
     /// <param name="batch">The operation's entry.</param>
-    /// <param name="index">The entry's index.</param>
     public TokenSet After(Operation? operation, WriteBatch batch, long index) =>
         operation switch
         {

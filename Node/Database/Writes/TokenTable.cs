@@ -105,7 +105,6 @@ internal sealed class TokenTable(Connection connection)
 
     /// <summary>Adds tokens, and deletes a few that have expired.</summary>
     /// <param name="tokens">The tokens, with the times of their creation.</param>
-    /// <param name="entry">The open entry.</param>
     /// <param name="isLeaving">Returns whether a database is being moved away. Deleting one of its tokens would fail the move.</param>
     /// <param name="mustBeFirst">See <see cref="CreateTokenOperation.MustBeFirst"/>.</param>
     /// <returns>The first token that was not added, and why; or null. The caller then rolls back.</returns>

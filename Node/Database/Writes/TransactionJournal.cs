@@ -11,7 +11,6 @@ namespace DistDb.Node.Database.Writes;
 /// safe.
 /// </summary>
 /// <param name="context">Its time and random seed.</param>
-/// <param name="rules">The rules that its client has chosen.</param>
 internal sealed class TransactionJournal(TransactionContext context, TransactionRules rules = default)
 {
     private List<JournalStep> _steps = [];
@@ -63,7 +62,6 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
     /// <summary>The statements that reproduce the transaction's changes and settings; see <see cref="TransactionContext"/>.</summary>
     public IEnumerable<Statement> Statements => _steps.Select(step => step.Logged).OfType<Statement>();
 
-    /// <summary>The number of <see cref="Statements"/>.</summary>
     public int StatementCount { get; private set; }
 
     /// <summary>

@@ -51,7 +51,6 @@ internal sealed class VirtualTables
     /// <summary>Whether a virtual table may have the option <c>contentless_delete</c> of FTS5.</summary>
     public bool HasContentlessDelete(string table) => _contentless.Contains(table);
 
-    /// <summary>The FTS5 tables.</summary>
     public IEnumerable<string> Fts5Tables => _modules.Where(table => table.Value == "fts5").Select(table => table.Key);
 
     /// <summary>The virtual tables whose rows a statement may change, except one that it drops.</summary>

@@ -12,7 +12,6 @@ namespace DistDb.Node.Database.Writes;
 /// </summary>
 /// <param name="savepoint">Contains the current write.</param>
 /// <param name="operations">Null unless this is the cluster's file, the only file that executes operations.</param>
-/// <param name="size">Limits the size of the database.</param>
 internal sealed class WriteExecutor(
     Connection connection,
     WriterTransaction transaction,

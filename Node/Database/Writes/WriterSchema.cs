@@ -13,7 +13,6 @@ namespace DistDb.Node.Database.Writes;
 /// SQLite has already parsed the new definitions in the same way.</para>
 /// </summary>
 /// <param name="changes">Holds the definitions of the changed tables.</param>
-/// <param name="foreignKeys">Whether the database enforces foreign keys.</param>
 internal sealed class WriterSchema(Connection connection, StatementCache cache, ChangeCapture changes, bool foreignKeys)
 {
     private readonly InternalStatement _findIntruder = connection.KeepInternal(InternalSchema.FindIntruder);
@@ -29,7 +28,6 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     /// <inheritdoc cref="DatabaseWriter.Fault"/>
     public string? Fault { get; private set; }
 
-    /// <summary>Whether there are virtual tables.</summary>
     public bool HasVirtualTables => !VirtualTables.IsEmpty;
 
     /// <summary>
@@ -132,7 +130,6 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
 
     /// <summary>Replaces <see cref="CheckChange"/> for a statement after which the schema is kept.</summary>
     /// <param name="added">Null if the statement had no effect.</param>
-    /// <param name="sql">The statement.</param>
     /// <inheritdoc cref="CheckChange" path="/returns"/>
     public Failure? CheckAddition(SchemaAddition? added, string sql)
     {
@@ -241,7 +238,6 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
         }
     }
 
-    /// <summary>Ends the entry.</summary>
     public void EndEntry(bool isCommitted)
     {
         if (!isCommitted && (IsChangedByEntry || IsChangedByWrite || HasWrittenVirtualTables))

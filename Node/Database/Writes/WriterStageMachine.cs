@@ -20,7 +20,6 @@ internal sealed class WriterStageMachine(
     /// <summary>The interactive transaction whose effects are present, or null.</summary>
     public TransactionJournal? Present { get; private set; }
 
-    /// <summary>Whether an entry is open.</summary>
     public bool HasEntry => !IsBetweenEntries && Current != WriterStage.Closed;
 
     /// <summary>Whether SQLite's transaction currently contains the uncommitted changes of an interactive transaction.</summary>

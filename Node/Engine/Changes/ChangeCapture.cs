@@ -52,7 +52,6 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     private bool _hasOverflowed;
     private int _fault;
 
-    /// <summary>Whether changes are being captured.</summary>
     public bool IsOn { get; private set; }
 
     /// <summary>Whether a write changed more than <see cref="WriteBytesMax"/>, or more than the database keeps.</summary>
@@ -106,7 +105,6 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     /// <summary>The current position, for <see cref="Cut"/>.</summary>
     public Position Mark() => new(_buffer.BytesWritten, _changeCount, _used.Count, _isWriteNoted, _hasOverflowed);
 
-    /// <summary>Removes all changes after a position.</summary>
     public void Cut(Position mark)
     {
         // The statement may have exceeded its memory.
@@ -444,6 +442,5 @@ internal sealed unsafe class ChangeCapture(Connection connection)
         return table.Id;
     }
 
-    /// <summary>A position in the captured changes.</summary>
     internal readonly record struct Position(int Length, int ChangeCount, int TableCount, bool IsWriteNoted, bool HasOverflowed);
 }

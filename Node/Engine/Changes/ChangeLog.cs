@@ -170,7 +170,6 @@ internal sealed class ChangeLog
     /// Deletes the changes up to a time. Those of the open entry stay, because no client can have received them yet. The caller must not
     /// roll this back without the whole entry.
     /// </summary>
-    /// <param name="entry">The open entry.</param>
     /// <param name="upToMs">The time, inclusive, in milliseconds since 1970 UTC.</param>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void Purge(EntryContext entry, long upToMs) =>

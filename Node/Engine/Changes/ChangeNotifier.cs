@@ -22,7 +22,6 @@ internal sealed class ChangeNotifier(NodeRuntime runtime)
         }
     }
 
-    /// <summary>Notifies the subscribers of all databases.</summary>
     public void NotifyAll()
     {
         foreach (var database in _waiting.Keys.Order(StringComparer.Ordinal))

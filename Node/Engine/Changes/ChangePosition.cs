@@ -20,7 +20,6 @@ internal readonly record struct ChangePosition(long Index, int? Piece = null)
     /// <summary>The last entry whose changes are not needed to continue from here.</summary>
     internal long LastNotNeeded => Piece is null ? Index : Index - 1;
 
-    /// <summary>Splits a <see cref="Key"/>.</summary>
     internal static (long Index, int Number) Split(long key) => (key >> PieceBits, (int)(key & PieceMax));
 
     /// <summary>Parses the result of <see cref="ToString"/>.</summary>

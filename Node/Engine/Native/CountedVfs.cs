@@ -48,8 +48,6 @@ internal static unsafe class CountedVfs
     private static int _count;
 
     /// <summary>The name of the VFS to open a file with.</summary>
-    /// <param name="sqlite">The library.</param>
-    /// <param name="disk">The file's account.</param>
     /// <param name="forWrites">Whether the connection executes log entries. Then it has the <see cref="EntryTimeVfs"/>'s clock.</param>
     /// <param name="syncsEarly">Whether database files are synced while they grow, so that they never delay a sync of the Raft log.</param>
     /// <param name="isReadOnly">Whether the database's file is opened read-only, although SQLite takes it for writable.</param>
@@ -83,10 +81,8 @@ internal static unsafe class CountedVfs
         return file;
     }
 
-    /// <summary>The meter of a file from <see cref="FileOf"/>.</summary>
     public static WalMeter MeterOf(nint file) => (*(FileState**)file)->Meter ?? new(DiskAccount.None);
 
-    /// <summary>Whether a file from <see cref="FileOf"/> has checksums.</summary>
     public static bool HasChecksums(nint file) => (*(FileState**)file)->HasChecksums;
 
     /// <summary>

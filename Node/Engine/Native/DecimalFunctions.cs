@@ -19,7 +19,6 @@ internal static unsafe class DecimalFunctions
 
     private delegate decimal? Operation(decimal left, decimal right);
 
-    /// <summary>Registers everything on a connection.</summary>
     public static void Register(Sqlite3 sqlite, nint database)
     {
         Register(sqlite, database, "ef_add"u8, static (s, c, _, a) => Calculate(s, c, a, static (x, y) => x + y));

@@ -19,7 +19,6 @@ internal static unsafe class GeopolyFunctions
     // Also used as the lock.
     private static readonly Dictionary<Sqlite3, nint> _connections = [];
 
-    /// <summary>Registers the functions on a connection, if its library has them.</summary>
     public static void Register(SqliteLibrary library, nint database)
     {
         foreach (var (name, arguments, run) in library.CompileOptions.Contains("ENABLE_GEOPOLY") ? _all : [])

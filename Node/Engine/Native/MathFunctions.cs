@@ -37,7 +37,6 @@ internal static unsafe class MathFunctions
     /// <summary>Whether a function is one of them.</summary>
     public static bool Contains(string name) => Array.Exists(_all, f => f.Name.Equals(name, StringComparison.OrdinalIgnoreCase));
 
-    /// <summary>Registers the functions on a connection.</summary>
     public static void Register(Sqlite3 sqlite, nint database)
     {
         foreach (var (name, arguments, run) in _all)

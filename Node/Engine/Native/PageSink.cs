@@ -24,7 +24,6 @@ internal sealed unsafe class PageSink
     private long _length;
 
     /// <summary>Opens a connection to this sink. It must use no journal, and must never read a page that it has written.</summary>
-    /// <param name="sqlite">The library.</param>
     /// <param name="connection">The connection, which the caller must close even after an error.</param>
     /// <returns>SQLite's result code.</returns>
     public int Open(Sqlite3 sqlite, out nint connection)

@@ -73,7 +73,6 @@ internal sealed class WalMeter(DiskAccount disk)
     /// <param name="bytes">The log's header, a frame's header, or a page.</param>
     /// <param name="offset">Their position.</param>
     /// <param name="newBytes">The bytes by which the log's file grows.</param>
-    /// <param name="scope">The scope that is charged for the space.</param>
     public bool TryWriteWal(ReadOnlySpan<byte> bytes, long offset, long newBytes, DiskScope scope)
     {
         var (page, pageCount) = bytes.Length >= PageBytesMin ? _frame : default;

@@ -8,7 +8,6 @@ internal sealed class PowerSeries(int termCount, int preciseCount, Func<int, Dou
 {
     private readonly DoubleDouble[] _coefficients = [.. Enumerable.Range(0, termCount).Select(coefficient)];
 
-    /// <summary>1 / n!</summary>
     public static DoubleDouble InverseFactorial(int n) => n <= 1 ? 1 : InverseFactorial(n - 1) / n;
 
     /// <summary>Computes the sum with Horner's method.</summary>

@@ -12,7 +12,6 @@ internal sealed class ComputedContent(Connection connection)
 {
     // "temp." selects SQLite's pragma_ functions even if a user's table or view has the same name.
 
-    /// <summary>Selects the generated columns of a table.</summary>
     public const string FindGeneratedColumns = "SELECT name FROM temp.pragma_table_xinfo(?1) WHERE hidden IN (2, 3)";
 
     // The last condition is for a number like 0.00 as the default of a text. Rows that are older than their column do not store it, and

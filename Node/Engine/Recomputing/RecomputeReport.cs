@@ -9,7 +9,6 @@ internal sealed class RecomputeReport
     /// <summary>Objects that need the user's attention, such as views that do not compile. They prevent nothing.</summary>
     public List<string> Warnings { get; } = [];
 
-    /// <summary>Adds the problems of one database, with its name.</summary>
     public void Add(string database, RecomputeReport report)
     {
         Violations.AddRange(report.Violations.Select(Label));

@@ -128,7 +128,6 @@ internal sealed class AlterTableCheck
     }
 
     /// <summary>Restores names that SQLite replaced by mistake, then compiles everything that compiled before.</summary>
-    /// <param name="reloadSchema">Makes SQLite reload the schema.</param>
     /// <returns>What the statement would break, in which case it must be undone; or null.</returns>
     /// <exception cref="StorageFailedException">The schema cannot be read or written.</exception>
     public Failure? Finish(Action reloadSchema)

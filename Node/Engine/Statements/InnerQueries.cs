@@ -32,7 +32,6 @@ internal sealed unsafe class InnerQueries(Connection connection)
     public Failure? Failure { get; private set; }
 
     /// <summary>Runs a statement, or a part of it, and checks its inner queries meanwhile.</summary>
-    /// <param name="statement">The statement.</param>
     /// <param name="run">Steps it, and returns why that has failed, or null.</param>
     /// <returns>Why its rows must be discarded, or null.</returns>
     public Failure? Watch(PreparedStatement statement, Func<Failure?> run)

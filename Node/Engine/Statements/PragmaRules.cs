@@ -14,7 +14,6 @@ internal static class PragmaRules
     /// <summary>The settings for which SQLite returns a row even if they are set.</summary>
     private static readonly string[] _answering = ["hard_heap_limit", "max_page_count", "soft_heap_limit", "threads"];
 
-    /// <summary>The error if a setting for a transaction is changed outside of one.</summary>
     public static Failure SettingOutsideTransaction(Pragma pragma) =>
         new(
             FailureCode.Forbidden,
@@ -54,7 +53,6 @@ internal static class PragmaRules
         );
 
     /// <summary>Decides what SQLite executes for a client's PRAGMA, except for settings of a transaction.</summary>
-    /// <param name="connection">The connection that will compile it.</param>
     /// <param name="sql">Its text; replaced if SQLite must execute another statement.</param>
     /// <param name="setsSameValue">Whether it sets a value that is already in effect.</param>
     /// <returns>Why it is rejected, or null.</returns>

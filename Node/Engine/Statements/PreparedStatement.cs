@@ -21,7 +21,6 @@ internal sealed unsafe class PreparedStatement : IDisposable
         ParameterCount = _sqlite.sqlite3_bind_parameter_count(handle);
     }
 
-    /// <summary>The SQLite functions for this statement.</summary>
     public Sqlite3 Sqlite => _sqlite;
 
     public nint Handle { get; private set; }

@@ -60,7 +60,6 @@ internal sealed unsafe class RowCollector
     /// <summary>The memory for the buffered rows, in bytes.</summary>
     public long Bytes { get; private set; }
 
-    /// <summary>The memory for the last row, in bytes.</summary>
     public long LastBytes { get; private set; }
 
     /// <summary>Adds the current row.</summary>

@@ -23,7 +23,6 @@ internal sealed class RowObserver(long? firstBytesMax)
     /// <summary>The memory for the first row. If it exceeds the maximum, the row is incomplete.</summary>
     public long FirstBytes => _first?.Bytes ?? 0;
 
-    /// <summary>Observes the statement's current row.</summary>
     public void OnRow(PreparedStatement statement)
     {
         if (Count++ == 0 && firstBytesMax is { } bytesMax)

@@ -28,7 +28,6 @@ internal static unsafe class SchemaTable
 
     private static readonly Sqlite3.Module* _module = QueryTable.CreateModule(&Connect, &BestIndex, &Filter, &Next, &Column);
 
-    /// <summary>Registers the module on a connection.</summary>
     public static void Register(SqliteLibrary library, nint database) => QueryTable.Register(library, database, Name, _module);
 
     [UnmanagedCallersOnly]

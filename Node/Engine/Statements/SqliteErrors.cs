@@ -83,7 +83,6 @@ internal static class SqliteErrors
         );
 
     /// <summary>The error for a write whose buffered data cannot be stored in a full-text index.</summary>
-    /// <param name="message">SQLite's message.</param>
     public static Failure DamagedFullText(string message) =>
         new(
             FailureCode.SqlError,

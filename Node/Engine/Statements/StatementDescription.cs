@@ -6,8 +6,6 @@ namespace DistDb.Node.Engine.Statements;
 /// <summary>The parameters and columns of a statement.</summary>
 /// <param name="Parameters">For each parameter its name with prefix, or null for a plain <c>?</c>.</param>
 /// <param name="Columns">Name and declared type, if it has one.</param>
-/// <param name="IsExplain">Whether it is an <c>EXPLAIN</c>.</param>
-/// <param name="IsReadOnly">Whether it only reads.</param>
 internal sealed record StatementDescription(
     IReadOnlyList<string?> Parameters,
     IReadOnlyList<(string Name, string? Declared)> Columns,

@@ -49,7 +49,6 @@ internal sealed unsafe class StatementRunner(Connection connection)
 
     /// <summary>Executes a statement to its end. The caller resets it, and rolls back the effects of a failed one.</summary>
     /// <param name="statement">The statement; not running.</param>
-    /// <param name="collectRows">Whether to return its rows.</param>
     /// <param name="result">Its result if it succeeded.</param>
     /// <param name="observer">Sees its rows, or null.</param>
     /// <returns>Why it failed, or null.</returns>

@@ -7,7 +7,6 @@ namespace DistDb.Node.Engine.Statements;
 /// The settings that a client can change with <c>PRAGMA</c> for the rest of a transaction. The statements are part of the log entry, so
 /// that all replicas do the same. When the transaction ends, all settings are reset.
 /// </summary>
-/// <param name="foreignKeys">Whether the database enforces foreign keys.</param>
 internal sealed class TransactionSettings(Connection connection, StatementCache cache, bool foreignKeys)
 {
     /// <summary>Returns a row if a table takes part in a foreign key, or has a trigger that may write to one that does.</summary>
@@ -29,7 +28,6 @@ internal sealed class TransactionSettings(Connection connection, StatementCache 
     /// <summary>Whether <c>ALTER TABLE</c> behaves as before SQLite 3.26.</summary>
     public bool IsLegacyAlterTable { get; private set; }
 
-    /// <summary>Whether no setting is changed.</summary>
     public bool AreDefault => !(_areForeignKeysOff || _areForeignKeysDeferred || IsLegacyAlterTable);
 
     /// <summary>Whether a statement changes one of these settings.</summary>

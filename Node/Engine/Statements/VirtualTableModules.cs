@@ -29,7 +29,6 @@ internal static unsafe class VirtualTableModules
     /// <summary>The modules to keep, as a null-terminated list of C strings. Never freed.</summary>
     private static readonly byte** _kept = ToNative([.. _creatable, .. _functions]);
 
-    /// <summary>Whether <c>CREATE VIRTUAL TABLE</c> accepts a module.</summary>
     public static bool IsCreatable(string module) => _creatable.Contains(module, StringComparer.OrdinalIgnoreCase);
 
     /// <summary>

@@ -100,7 +100,6 @@ internal sealed partial record VectorIndex(string Column, bool IsEuclidean, int?
     /// Checks an index that has just been created, if it is for vectors. A function does not know its column, so this adds the dimensions
     /// of the column's type as an option, and checks the existing rows with it.
     /// </summary>
-    /// <param name="reloadSchema">Makes SQLite reload the schema.</param>
     /// <returns>Why the statement must be undone, or null.</returns>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public static Failure? Complete(Connection connection, string name, bool isTemporary, Action reloadSchema)

@@ -11,7 +11,6 @@ namespace DistDb.Node.Engine.Vectors;
 /// </summary>
 internal static unsafe class VectorSearch
 {
-    /// <summary>The module's name.</summary>
     public const string Name = "vector_top_k";
 
     /// <summary>The query with which a search finds the definition of its index.</summary>

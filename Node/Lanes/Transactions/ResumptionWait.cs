@@ -12,7 +12,6 @@ namespace DistDb.Node.Lanes.Transactions;
 /// <param name="findPeers">
 /// Returns the peers that should report their locks. Waiting for a peer that was silent before the election would only add a delay.
 /// </param>
-/// <param name="time">The clock.</param>
 internal sealed class ResumptionWait(Func<IEnumerable<NodeId>> findPeers, TimeProvider time)
 {
     /// <summary>A node that has just frozen or been cut off delays the first writes of a term by this much.</summary>

@@ -22,10 +22,8 @@ internal enum LockTime
 /// <summary>Options of an interactive transaction.</summary>
 internal sealed record TransactionOptions
 {
-    /// <summary>The database.</summary>
     public string Database { get; init; } = "main";
 
-    /// <summary>The mode that the client requested.</summary>
     public TransactionMode Mode { get; init; }
 
     /// <inheritdoc cref="Transactions.LockTime"/>
@@ -57,13 +55,11 @@ internal sealed record TransactionOptions
     /// <summary>The client's IP address.</summary>
     public string? Client { get; init; }
 
-    /// <summary>The client's token, or null.</summary>
     public StoredToken? Token { get; init; }
 
     /// <inheritdoc cref="Commands.Caller.RefusesLocalTime"/>
     public bool RefusesLocalTime { get; init; }
 
-    /// <summary>The client and its token.</summary>
     public Caller Caller => StoredToken.CallerOf(Client, Token) with { RefusesLocalTime = RefusesLocalTime };
 
     /// <summary>
@@ -98,10 +94,8 @@ internal sealed record TransactionOptions
     /// <summary>Whether inserted rows may get different rowids at the commit than when they were first inserted.</summary>
     public bool MayRenumberRows => Rules.HidesIds || Rules.HidesRowids;
 
-    /// <summary>Whether foreign keys are not enforced.</summary>
     public bool WithoutForeignKeys { get; init; }
 
-    /// <summary>The rules that follow from these options.</summary>
     public TransactionRules Rules =>
         new()
         {

@@ -14,9 +14,7 @@ internal sealed class CountedFile : FileStream
     private long _unsyncedBytes;
 
     /// <summary>Opens a file for appending to it.</summary>
-    /// <param name="path">The file.</param>
     /// <param name="mode">Whether it may or must exist.</param>
-    /// <param name="use">What it is for.</param>
     /// <exception cref="IOException">It cannot be opened.</exception>
     public CountedFile(string path, FileMode mode = FileMode.Create, DiskUse use = DiskUse.Temporary)
         : base(path, mode, FileAccess.Write, FileShare.Read, bufferSize: 0) => (_disk, _use) = (DiskAccount.Of(path), use);
@@ -32,7 +30,6 @@ internal sealed class CountedFile : FileStream
     }
 
     /// <summary>Performs a write in the calling thread's <see cref="DiskScope"/>, and repeats it if that waits for room.</summary>
-    /// <param name="disk">The file's disk.</param>
     /// <param name="newBytes">The bytes by which the file grows at most.</param>
     /// <param name="write">Writes the same bytes at each call. It must not sync: a failed sync must never be repeated.</param>
     /// <exception cref="DiskFullException">It does not fit.</exception>

@@ -55,7 +55,6 @@ internal sealed class DiskAccount : IDisposable
     /// <summary>The full path of the directory, with a trailing separator; empty for <see cref="None"/>.</summary>
     public string Folder { get; }
 
-    /// <summary>The runtime of the directory's node.</summary>
     public NodeRuntime Runtime { get; private set; }
 
     /// <summary>Times the operations on its files.</summary>
@@ -243,7 +242,6 @@ internal sealed class DiskAccount : IDisposable
         }
     }
 
-    /// <summary>Changes <see cref="UncommittedBytes"/>, <see cref="SpentBytes"/> and <see cref="GrowthBytes"/>.</summary>
     public void CountTransaction(long uncommittedBytes, long spentBytes, long growthBytes = 0)
     {
         Interlocked.Add(ref _growthBytes, growthBytes);

@@ -27,7 +27,6 @@ internal readonly record struct DiskRoom(string Owner, long FreeBytes, long Rese
     public bool IsNearlyFull => FreeBytes - KeptBytes <= NearlyFullReserves * ReserveBytes;
 
     /// <summary>The bytes that a use may take; zero or negative for none.</summary>
-    /// <param name="use">The use.</param>
     /// <param name="spentBytes">What the write needs in total. A large write must leave more free than a small one. Otherwise, a write
     /// that grows until it is refused would make small writes to other databases fail in the meantime.</param>
     public long BytesFor(DiskUse use, long spentBytes = 0) =>
@@ -44,7 +43,6 @@ internal readonly record struct DiskRoom(string Owner, long FreeBytes, long Rese
         };
 
     /// <summary>The error for something that does not fit.</summary>
-    /// <param name="use">Its use.</param>
     /// <param name="neededBytes">The bytes that it needs at least.</param>
     public DiskFullException Refuse(DiskUse use, long neededBytes)
     {

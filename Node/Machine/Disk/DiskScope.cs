@@ -73,8 +73,6 @@ internal sealed class DiskScope : IDisposable
         Math.Min(disk.Room.BytesFor(use, SpentBytes), Limit?.Invoke()?.BytesFor(use, SpentBytes) - SpentBytes ?? long.MaxValue);
 
     /// <summary>Counts bytes that are about to be written. If they do not fit, waits for room, or sets <see cref="Refusal"/>.</summary>
-    /// <param name="disk">The disk.</param>
-    /// <param name="bytes">The bytes.</param>
     /// <param name="newBytes">The part of them by which the files grow.</param>
     public bool TrySpend(DiskAccount disk, long bytes, long newBytes)
     {
@@ -104,7 +102,6 @@ internal sealed class DiskScope : IDisposable
     /// As <see cref="TrySpend"/>, for a file that a statement sorts in, or keeps temporary tables in. A new write gets no more of those
     /// than a query. Otherwise any statement could take the reserve by calling itself a <c>DELETE</c>.
     /// </summary>
-    /// <param name="disk">The disk.</param>
     /// <param name="newBytes">The bytes by which the file grows.</param>
     /// <param name="isOfClient">False for a statement from the log, and for the sorts of backups and restores themselves.</param>
     public bool TrySpendOnSorting(DiskAccount disk, long newBytes, bool isOfClient)

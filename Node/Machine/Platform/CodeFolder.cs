@@ -8,7 +8,6 @@ internal static class CodeFolder
     private const UnixFileMode Searchable = UnixFileMode.GroupExecute | UnixFileMode.OtherExecute;
 
     /// <summary>Creates the directory if it is missing, and checks its owner and permissions.</summary>
-    /// <param name="folder">Its path.</param>
     /// <param name="isPrivate">Whether only this user may read a new directory, and the owners of its parents are checked too.</param>
     /// <returns>Its full path.</returns>
     /// <exception cref="IOException">It cannot be created, or another user controls it.</exception>

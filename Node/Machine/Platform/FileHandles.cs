@@ -15,7 +15,6 @@ internal static class FileHandles
 
     private static long _count;
 
-    /// <summary>The counted handles.</summary>
     public static long Count => Interlocked.Read(ref _count);
 
     /// <summary>Above this <see cref="Count"/>, databases are closed.</summary>

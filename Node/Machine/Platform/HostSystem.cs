@@ -15,7 +15,6 @@ internal abstract class HostSystem
     /// <summary>If this variable is set, Linux runs the code that it shares with macOS instead of its own. For tests.</summary>
     public const string PortableVariable = "DISTDB_PORTABLE";
 
-    /// <summary>The system of this process.</summary>
     public static HostSystem Current { get; } =
         OperatingSystem.IsWindows() ? new Windows()
         : OperatingSystem.IsMacOS() ? new MacOS()
@@ -35,7 +34,6 @@ internal abstract class HostSystem
 
     /// <summary>Waits until all writes to a file are on disk, not only in the drive's cache.</summary>
     /// <param name="file">A file that is open for writing.</param>
-    /// <param name="path">Its path, for the error message.</param>
     /// <param name="onlyData">Whether the modification time may be lost, which can be faster.</param>
     /// <exception cref="IOException">It failed.</exception>
     public abstract void SyncFile(SafeFileHandle file, string path, bool onlyData);

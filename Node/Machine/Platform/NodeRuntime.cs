@@ -11,7 +11,6 @@ namespace DistDb.Node.Machine.Platform;
 /// <see cref="SynchronizationContext"/>. An embedded node uses one too, to stay out of its application's thread pool
 /// (docs/design/dotnet.md).</para>
 /// </summary>
-/// <param name="time">The clock.</param>
 internal class NodeRuntime(TimeProvider time)
 {
     /// <summary>The runtime with the machine's clock.</summary>
@@ -65,8 +64,6 @@ internal class NodeRuntime(TimeProvider time)
     public virtual void Post(Action work) => ThreadPool.QueueUserWorkItem(static work => work(), work, preferLocal: false);
 
     /// <summary>Runs work that blocks or computes for long on a new thread. The task completes or fails when the work does.</summary>
-    /// <param name="name">The thread's name for debuggers.</param>
-    /// <param name="work">The work.</param>
     /// <param name="stackBytes">The size of the thread's stack; 0 for the default.</param>
     /// <param name="isLowPriority">Whether it yields the processor to other threads. Threads that it starts would inherit that.</param>
     public virtual Task StartThread(string name, Action work, int stackBytes = 0, bool isLowPriority = false)
@@ -107,7 +104,6 @@ internal class NodeRuntime(TimeProvider time)
     public virtual WakeSignal CreateSignal() => HostSystem.Current.CreateWakeSignal();
 
     /// <summary>Blocks the calling thread until a task has ended. It does not throw the task's exception.</summary>
-    /// <param name="task">The task.</param>
     /// <param name="limit">The longest wait; null for none.</param>
     /// <param name="cancellationToken">Ends the wait early.</param>
     /// <returns>Whether the task has ended.</returns>
@@ -148,10 +144,7 @@ internal class NodeRuntime(TimeProvider time)
         _ = TryWait(NewCompletion().Task, duration, cancellationToken);
 
     /// <summary>Waits for a slot of a semaphore. False if the time is over.</summary>
-    /// <param name="semaphore">The semaphore.</param>
     /// <param name="limit">The longest wait, or <see cref="Timeout.InfiniteTimeSpan"/>.</param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public virtual Task<bool> EnterAsync(SemaphoreSlim semaphore, TimeSpan limit, CancellationToken cancellationToken) =>
         semaphore.WaitAsync(limit, cancellationToken);
 
@@ -165,7 +158,6 @@ internal class NodeRuntime(TimeProvider time)
     public virtual void AllowPreemption() { }
 
     /// <summary>Performs the system call that writes a file or a directory's names to the disk. Every sync of a node passes here.</summary>
-    /// <param name="path">The file or directory.</param>
     /// <param name="sync">The call.</param>
     public virtual void Sync(string path, Action sync) => sync();
 

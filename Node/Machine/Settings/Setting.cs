@@ -2,7 +2,6 @@ namespace DistDb.Node.Machine.Settings;
 
 /// <summary>A property of an options record that operators can set. <see cref="SettingList{TOptions}.Add"/> creates it.</summary>
 /// <param name="Option">Its name on the command line, such as <c>--max-body</c>.</param>
-/// <param name="Description">Its text in <c>--help</c>.</param>
 /// <param name="IsCommon">Whether the leader's value applies to all nodes, so that <c>distdb doctor</c> must report a difference.</param>
 internal sealed record Setting<TOptions>(string Option, SettingGroup Group, string Description, SettingSyntax Syntax, bool IsCommon)
 {

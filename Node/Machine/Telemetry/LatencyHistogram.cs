@@ -17,7 +17,6 @@ internal sealed class LatencyHistogram
 
     public long Count { get; private set; }
 
-    /// <summary>The exact maximum.</summary>
     public TimeSpan Max { get; private set; }
 
     public void Add(TimeSpan latency)

@@ -1,7 +1,6 @@
 namespace DistDb.Node.Machine.Telemetry;
 
 /// <summary>The log level, which can be changed while the node runs. Thread safe.</summary>
-/// <param name="minimum">The lowest level that is logged.</param>
 internal sealed class LogLevels(LogLevel minimum)
 {
     /// <summary>The category that is logged at any level. Otherwise a thief could raise the level, and download data unseen.</summary>
@@ -39,7 +38,6 @@ internal sealed class LogLevels(LogLevel minimum)
     public static LogLevel? Find(string? name) =>
         _levels.Where(l => string.Equals(NameOf(l), name, StringComparison.OrdinalIgnoreCase)).Select(l => (LogLevel?)l).FirstOrDefault();
 
-    /// <summary>Whether a message is logged.</summary>
     public bool Allow(string? category, LogLevel level) =>
         (level >= Minimum || category == Audit)
         && level

@@ -67,7 +67,6 @@ internal sealed class MetricFamily
         }
     }
 
-    /// <summary>Removes the series of a database.</summary>
     public void Forget(string database) => _series.TryRemove(new([new(DatabaseLabel, database)]), out _);
 
     public void Write(TextWriter text, Func<string, bool> showsDatabase)

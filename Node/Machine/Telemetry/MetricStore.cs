@@ -49,7 +49,6 @@ internal sealed class MetricStore : IDisposable
         _listener.Start();
     }
 
-    /// <summary>The node's instruments.</summary>
     public NodeInstruments Instruments { get; }
 
     /// <summary>Writes all metrics in text format 0.0.4, sorted by name.</summary>

@@ -10,7 +10,6 @@ namespace DistDb.Node.Machine.Telemetry;
 /// </summary>
 internal sealed class NodeInstruments : IDisposable
 {
-    /// <summary>The name of the meter.</summary>
     public const string MeterName = "DistDb";
 
     /// <summary>Buckets in seconds, from a sync on a fast disk to the default timeout of a request.</summary>
@@ -163,7 +162,6 @@ internal sealed class NodeInstruments : IDisposable
         );
     }
 
-    /// <summary>The meter of all instruments of this node.</summary>
     public Meter Meter { get; }
 
     /// <summary>The instruments with labels. All others have a single series, which exists from the start.</summary>
@@ -187,10 +185,8 @@ internal sealed class NodeInstruments : IDisposable
     /// <summary>Records the time until a query returned its first rows.</summary>
     public void ReadDone(TimeSpan duration) => _readDuration.Record(duration.TotalSeconds);
 
-    /// <summary>Records the duration of a client's write.</summary>
     public void WriteDone(TimeSpan duration) => _writeDuration.Record(duration.TotalSeconds);
 
-    /// <summary>Records a disk sync of the log.</summary>
     public void LogSynced(TimeSpan duration)
     {
         _logSync.Record(duration.TotalSeconds);
@@ -208,8 +204,6 @@ internal sealed class NodeInstruments : IDisposable
     }
 
     /// <summary>Records that this leader has executed a batch of writes.</summary>
-    /// <param name="writes">The number of successful writes.</param>
-    /// <param name="duration">The time that it took.</param>
     public void BatchExecuted(int writes, TimeSpan duration)
     {
         _execute.Record(duration.TotalSeconds);
@@ -217,7 +211,6 @@ internal sealed class NodeInstruments : IDisposable
     }
 
     /// <summary>Records that a majority has this leader's entry.</summary>
-    /// <param name="duration">The time since its proposal.</param>
     public void EntryCommitted(TimeSpan duration) => _commit.Record(duration.TotalSeconds);
 
     /// <summary>Records that an entry was applied.</summary>
@@ -231,7 +224,6 @@ internal sealed class NodeInstruments : IDisposable
     /// <summary>Records that a snapshot was created for peers.</summary>
     public void SnapshotMade(TimeSpan duration) => _snapshotMake.Record(duration.TotalSeconds);
 
-    /// <summary>Records a sent part of a snapshot.</summary>
     public void SnapshotPieceSent(int bytes, bool isLast)
     {
         _snapshotSentBytes.Add(bytes);
@@ -248,7 +240,6 @@ internal sealed class NodeInstruments : IDisposable
 
     /// <summary>Records the end of a comparison of all replicas.</summary>
     /// <param name="outcome">One of a few fixed values.</param>
-    /// <param name="duration">The duration of the comparison.</param>
     public void Verified(string outcome, TimeSpan duration)
     {
         _verifications.Add(1, Label("outcome", outcome));
@@ -270,7 +261,6 @@ internal sealed class NodeInstruments : IDisposable
     /// <summary>Ends the series of a dropped database, so that the next one with its name does not continue them.</summary>
     public void ForgetDatabase(string database) => DatabaseForgotten?.Invoke(database);
 
-    /// <summary>Raised by <see cref="ForgetDatabase"/>.</summary>
     public event Action<string>? DatabaseForgotten;
 
     public void Dispose() => Meter.Dispose();

@@ -9,7 +9,6 @@ namespace DistDb.Node.Machine.Telemetry;
 /// </summary>
 internal static class NodeTracing
 {
-    /// <summary>The name of the source.</summary>
     public const string SourceName = "DistDb";
 
     /// <summary>The source of all nodes in the process.</summary>
@@ -25,7 +24,6 @@ internal static class NodeTracing
 
     /// <summary>Starts the span of a request.</summary>
     /// <param name="traceParent">The client's W3C <c>traceparent</c> header, or null; ignored if invalid.</param>
-    /// <param name="traceState">The client's <c>tracestate</c> header.</param>
     public static Activity? StartRequest(string method, string route, string? traceParent, string? traceState)
     {
         if (!IsOn)

@@ -24,7 +24,6 @@ internal sealed class TlsMaterial
     /// <summary>For a node without TLS files: it uses http, and trusts the root certificates of the operating system.</summary>
     public static TlsMaterial None { get; } = new(TlsFiles.None, new(null, null, null), "", CertificateTrust.OfSystem, null, null);
 
-    /// <summary>The files from which this was loaded.</summary>
     public TlsFiles Files { get; }
 
     /// <summary>The host name or IP address that the node's certificate must contain.</summary>

@@ -46,7 +46,6 @@ internal sealed class ComparisonTally
     /// <param name="members">The current members, whose voters decide.</param>
     /// <param name="reports">One for each node that should be compared.</param>
     /// <param name="kept">The node whose copy an operator has chosen to keep, or null. Ignored if that copy has damage of its own.</param>
-    /// <param name="alarm">The database's alarm, or null.</param>
     public ComparisonTally(
         Membership members,
         IReadOnlyDictionary<NodeId, DatabaseReport> reports,
@@ -97,8 +96,6 @@ internal sealed class ComparisonTally
     public IReadOnlyList<NodeVerdict> Verdicts => [.. _reports.Keys.Order().Select(VerdictOf)];
 
     /// <summary>The verdict of the voters; null if nothing has to change.</summary>
-    /// <param name="name">The database.</param>
-    /// <param name="index">The comparison's entry.</param>
     public VerdictOperation? Judge(string name, LogIndex index)
     {
         if (Healthy.Count > 0)

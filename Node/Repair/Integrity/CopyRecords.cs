@@ -18,7 +18,6 @@ namespace DistDb.Node.Repair.Integrity;
 /// </summary>
 internal sealed class CopyRecords
 {
-    /// <summary>The name of the file in the node's directory.</summary>
     public const string FileName = "copies";
 
     private readonly string _path;
@@ -34,7 +33,6 @@ internal sealed class CopyRecords
     /// <summary>Reads the records, and deletes the databases whose installation an earlier process has not completed.</summary>
     /// <param name="folder">The node's directory. Its databases are closed.</param>
     /// <param name="position">Provides the log position at which a copy arrives.</param>
-    /// <param name="runtime">The node's runtime.</param>
     /// <exception cref="IOException">The file cannot be read.</exception>
     public CopyRecords(NodeFolder folder, ReplicaPosition position, NodeRuntime runtime)
     {
@@ -82,7 +80,6 @@ internal sealed class CopyRecords
     public LogIndex ArrivalOf(string name) => Find(name).Arrival;
 
     /// <summary>Records a copy. The record is on disk when this method returns.</summary>
-    /// <param name="name">The name of the copied database.</param>
     /// <param name="index">The last entry that the copy includes.</param>
     /// <param name="isComplete">False if the file must be deleted after a crash.</param>
     public void Add(string name, LogIndex index, bool isComplete)

@@ -133,7 +133,6 @@ internal sealed class CopyRequests(
         Sweep();
     }
 
-    /// <summary>A snapshot was installed or rejected.</summary>
     public void Done(ReceivedSnapshot snapshot, bool isInstalled)
     {
         lock (_lock)
@@ -167,7 +166,6 @@ internal sealed class CopyRequests(
     /// <summary>
     /// Returns the index after which the log must keep all entries, because they will be applied to a requested copy; null if there is no
     /// such copy.</summary>
-    /// <param name="logBytes">The current size of the log.</param>
     /// <param name="logBytesMax">Nothing is kept if the log is larger than both this limit and the copy that is being transferred.</param>
     /// <param name="baseIndex">The log contains the entries after this index. An older copy can no longer catch up.</param>
     public LogIndex? KeepLogAfter(long logBytes, long logBytesMax, LogIndex baseIndex)

@@ -95,7 +95,6 @@ internal sealed partial class CopyTurns(
     }
 
     /// <summary>Continues the current turn, switching to the next donor if nothing arrives, or begins the turn of the next file.</summary>
-    /// <param name="isArriving">Whether a snapshot is arriving.</param>
     /// <param name="isWanted">Whether a file must still be fetched.</param>
     /// <param name="round">The files for a new round, in order. Enumerated only if a new round begins.</param>
     public void Advance(bool isArriving, Func<string, bool> isWanted, IEnumerable<string> round)

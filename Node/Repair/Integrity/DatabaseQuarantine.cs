@@ -37,8 +37,6 @@ internal static class DatabaseQuarantine
     /// <summary>
     /// Records on disk that all files are being repaired. From then on, the repair is completed even if the node restarts.
     /// </summary>
-    /// <param name="folder">The node's directory.</param>
-    /// <param name="now">The time.</param>
     /// <param name="reason">The problem, as a sentence.</param>
     /// <param name="minIndex">The last entry that the copy must include.</param>
     /// <returns>The health of the missing cluster's file.</returns>

@@ -15,7 +15,6 @@ namespace DistDb.Node.Repair.Integrity;
 /// This node's side of comparisons. When it reaches a comparison's entry, it pins the state of the databases. It reads them only when the
 /// coordinator asks (<see cref="VerificationRun"/>), so old comparison entries in the log cost nothing. Thread safe.
 /// </summary>
-/// <param name="databases">This node's databases.</param>
 /// <param name="position">How far the databases have applied the log.</param>
 /// <param name="startedAfter">The end of the log when this process started.</param>
 /// <param name="copies">Reports which databases are copies.</param>
@@ -140,7 +139,6 @@ internal sealed class LocalComparisons(
         send(from, reply);
     }
 
-    /// <summary>Ends a comparison, if it is still open.</summary>
     public void End(LogIndex index) => End((at, _) => at == index);
 
     /// <summary>Ends the comparisons whose coordinators no longer ask. Called every few dozen milliseconds.</summary>
@@ -160,7 +158,6 @@ internal sealed class LocalComparisons(
     private static ComparisonReply Unable(LogIndex index, string reason) => new(index, ComparisonStage.Unable) { Problem = reason };
 
     /// <summary>Waits until the lanes of a comparison have reached its entry, and answers the coordinators that have asked.</summary>
-    /// <param name="index">The entry.</param>
     /// <param name="comparison">Null if this node cannot take part.</param>
     /// <exception cref="OperationCanceledException">The comparison has ended.</exception>
     private async Task CompleteAsync(LogIndex index, Comparison? comparison)

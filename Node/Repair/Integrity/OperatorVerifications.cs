@@ -7,7 +7,6 @@ using DistDb.Node.Database;
 namespace DistDb.Node.Repair.Integrity;
 
 /// <summary>The verifications that an operator requests with <c>distdb verify</c>. Thread safe.</summary>
-/// <param name="logId">The id of this node's log.</param>
 internal sealed class OperatorVerifications(
     ulong logId,
     DatabaseSet databases,

@@ -62,7 +62,6 @@ internal sealed partial class RepairCoordinator(
         $"A page of this node's database \"{name}\" has a wrong checksum, because the disk or another program has changed it.";
 
     /// <summary>Records the state of the files that was found at startup.</summary>
-    /// <param name="cluster">The health of the cluster's file.</param>
     public void Start(FileHealth cluster)
     {
         databases.Missing.Lost += OnLost;
@@ -176,7 +175,6 @@ internal sealed partial class RepairCoordinator(
     }
 
     /// <summary>Handles a bad file that a step has found. The step does not have to hold that file's lane.</summary>
-    /// <param name="worker">The step's worker.</param>
     /// <param name="reason">The problem, as a sentence.</param>
     /// <param name="path">The file; null if it is unknown.</param>
     public void OnDamage(Worker worker, string reason, string? path)
@@ -287,7 +285,6 @@ internal sealed partial class RepairCoordinator(
     }
 
     /// <summary>Begins the repair again, because the snapshot that has replaced the files cannot be opened. Needs all lanes.</summary>
-    /// <param name="snapshot">The snapshot.</param>
     /// <param name="reason">The problem, as a sentence.</param>
     public void OnClusterDamaged(ReceivedSnapshot snapshot, string reason)
     {

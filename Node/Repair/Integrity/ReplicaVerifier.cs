@@ -15,7 +15,6 @@ namespace DistDb.Node.Repair.Integrity;
 /// (docs/design/integrity.md). The leader coordinates the scheduled verifications, and those that a node needs after it has started or
 /// copied a database. Any node can coordinate a verification that its operator has requested, or one of a single database. Thread safe.
 /// </summary>
-/// <param name="options">The intervals.</param>
 /// <param name="position">How far the databases have applied the log.</param>
 /// <param name="local">This node's part of the comparisons.</param>
 /// <param name="runner">Runs the verifications that this class schedules.</param>
@@ -144,7 +143,6 @@ internal sealed class ReplicaVerifier(
     }
 
     /// <summary>Compares one database, and makes all other nodes replace their files of it, unless this node's file is damaged.</summary>
-    /// <param name="logId">The id of this node's log.</param>
     /// <inheritdoc cref="VerifyAsync(bool, Caller, CancellationToken)" path="/exception"/>
     public Task<VerifyAnswer> KeepAsync(string database, ulong logId, Caller caller, CancellationToken cancellationToken) =>
         VerifyAsync(() => PlanOne(database) with { Kept = (self, logId) }, caller, cancellationToken);
@@ -172,7 +170,6 @@ internal sealed class ReplicaVerifier(
         }
     }
 
-    /// <summary>Processes a message about a verification.</summary>
     public void Receive(NodeId from, VerificationMessage message)
     {
         switch (message)

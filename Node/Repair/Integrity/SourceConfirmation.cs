@@ -29,13 +29,10 @@ internal sealed class SourceConfirmation(
     public long CopyIndexOf(string name) => copies.IndexOf(name).Value;
 
     /// <summary>Compares a database on all nodes, unless the same bytes were confirmed before.</summary>
-    /// <param name="name">The database.</param>
     /// <param name="index">The entry at which the caller read the database.</param>
     /// <param name="copyIndex">The result of <see cref="CopyIndexOf"/> before the caller read the database.</param>
     /// <param name="hash">A hash of the bytes that the caller has read; null if they will not be read again.</param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>Why those bytes must not be used, or null.</returns>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public async Task<Failure?> ConfirmAsync(string name, long index, long copyIndex, UInt128? hash, CancellationToken cancellationToken)
     {
         if (

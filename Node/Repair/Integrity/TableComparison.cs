@@ -5,7 +5,6 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Repair.Integrity;
 
 /// <summary>Finds the tables in which the replicas of a database differ.</summary>
-/// <param name="database">Its name.</param>
 /// <param name="reference">The node that the others are compared with.</param>
 /// <param name="tables">The digests of the reference and of the other nodes.</param>
 internal sealed class TableComparison(string database, NodeId reference, IReadOnlyDictionary<NodeId, IReadOnlyList<TableDigest>> tables)

@@ -84,7 +84,6 @@ internal static class VerificationCodec
         return writer.ToArray();
     }
 
-    /// <param name="bytes">The encoded result.</param>
     /// <param name="at">When it arrived. The sender's clock may be different.</param>
     /// <exception cref="InvalidDataException">The bytes are damaged.</exception>
     public static VerificationResult DecodeResult(ReadOnlySpan<byte> bytes, DateTimeOffset at)

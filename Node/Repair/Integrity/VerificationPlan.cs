@@ -19,7 +19,6 @@ internal enum VerificationScope
 /// <summary>What a verification compares.</summary>
 /// <param name="ListedAt">The last applied entry before the databases were selected.</param>
 /// <param name="Databases">Their names, sorted.</param>
-/// <param name="ChecksIndexes">Whether a database's indexes are compared with its tables.</param>
 /// <param name="Repairs">Whether findings lead to verdicts.</param>
 internal sealed record VerificationPlan(
     VerificationScope Scope,
@@ -51,7 +50,6 @@ internal sealed record VerificationPlan(
     public bool IgnoresLost { get; init; }
 
     /// <summary>Groups the databases into comparisons, of which there is at least one.</summary>
-    /// <param name="bytesOf">Returns the size of a database.</param>
     public IEnumerable<CompareOperation> Split(Func<string, long> bytesOf)
     {
         if (Databases.Count == 0)

@@ -7,7 +7,6 @@ namespace DistDb.Node.Repair.Integrity;
 internal sealed partial class VerificationReporter(NodeId self, RepairCoordinator repair, NodeInstruments instruments, ILogger logger)
 {
     /// <summary>Reports the result of a verification, or of a comparison of a single database.</summary>
-    /// <param name="result">The result.</param>
     /// <param name="isOfContent">Whether it is about this node's current content.</param>
     public void OnVerified(VerificationResult result, bool isOfContent)
     {

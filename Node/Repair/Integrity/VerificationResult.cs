@@ -22,16 +22,13 @@ internal sealed record VerificationResult(
     /// <summary>Maximum number of differing tables in a result.</summary>
     public const int DifferencesMax = 20;
 
-    /// <summary>Which databases the result covers.</summary>
     public VerificationScope Scope { get; init; } = VerificationScope.One;
 
     /// <summary>The database, if this is the result for a single one; otherwise null.</summary>
     public string? Database { get; init; }
 
-    /// <summary>The number of compared databases.</summary>
     public int DatabaseCount { get; init; } = 1;
 
-    /// <summary>Whether all indexes of its databases were checked.</summary>
     public bool ChecksIndexes { get; init; }
 
     /// <summary>Whether the coordinator proposes a verdict for the <see cref="Database"/>.</summary>

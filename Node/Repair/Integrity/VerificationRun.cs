@@ -7,8 +7,6 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Repair.Integrity;
 
 /// <summary>The progress of a verification.</summary>
-/// <param name="DatabasesDone">The databases that were compared.</param>
-/// <param name="DatabasesTotal">The databases that it covers.</param>
 /// <param name="RowsRead">The rows that the coordinator has read.</param>
 internal sealed record VerificationProgress(int DatabasesDone, int DatabasesTotal, long RowsRead);
 
@@ -17,13 +15,8 @@ internal sealed record VerificationProgress(int DatabasesDone, int DatabasesTota
 /// hash each. A database with findings is compared again alone. Only then do the nodes report its tables, and learn the result. A verdict
 /// in the log may then follow.
 /// </summary>
-/// <param name="plan">What to compare.</param>
 /// <param name="members">Returns the members. The members at the start of the run are compared, but the current voters decide.</param>
 /// <param name="submit">Appends a comparison or a verdict to the log.</param>
-/// <param name="alarmOf">Returns a database's alarm, or null.</param>
-/// <param name="client">Asks the members.</param>
-/// <param name="local">This node's part.</param>
-/// <param name="publish">Sends a result to all members.</param>
 internal sealed class VerificationRun(
     VerificationPlan plan,
     Func<Membership> members,
@@ -69,7 +62,6 @@ internal sealed class VerificationRun(
     public void Hurry() => _isHurried = true;
 
     /// <summary>Runs the verification, and publishes its result.</summary>
-    /// <param name="bytesOf">Returns the size of a database.</param>
     /// <param name="cancellationToken">Cancelled when the node stops.</param>
     public async Task<VerifyAnswer> RunAsync(Func<string, long> bytesOf, CancellationToken cancellationToken)
     {

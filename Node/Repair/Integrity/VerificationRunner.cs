@@ -12,7 +12,6 @@ namespace DistDb.Node.Repair.Integrity;
 /// <summary>Runs the verifications that this node coordinates, and publishes their results to all members. Thread safe.</summary>
 /// <param name="submit">Appends a comparison or a verdict to the log.</param>
 /// <param name="send">Sends a message to a node, which may be this one.</param>
-/// <param name="isConnected">Returns whether a peer is connected.</param>
 /// <param name="local">This node's part of the comparisons.</param>
 [SuppressMessage("Design", "CA1001", Justification = "The source has no timer, and a run may begin after the stop.")]
 internal sealed class VerificationRunner(

@@ -10,8 +10,6 @@ namespace DistDb.Node.Repair.Integrity;
 /// Decides which comparisons this node needs and when, and what their results say about its databases. It has no clock, thread or disk, and
 /// is not thread safe. Times are in milliseconds of a monotonic clock, unless they are a <see cref="DateTimeOffset"/>.
 /// </summary>
-/// <param name="self">This node.</param>
-/// <param name="options">The intervals.</param>
 /// <param name="startMs">When this node started.</param>
 /// <param name="start">When this node started, by the wall clock.</param>
 internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions options, long startMs, DateTimeOffset start)
@@ -83,8 +81,6 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
         );
 
     /// <summary>The request to send to the leader now, if this node needs a verification of all databases.</summary>
-    /// <param name="nowMs">The time.</param>
-    /// <param name="applied">The last applied entry.</param>
     public VerificationRequest? TakeRequest(long nowMs, LogIndex applied)
     {
         // A verification cannot confirm this node before its bad databases are examined. If a tenant keeps making its copies diverge, that
@@ -146,7 +142,6 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
 
     /// <summary>The database that needs a verdict and should be examined now, or null. <see cref="Examined"/> must follow.</summary>
     /// <param name="undecided">All databases that need a verdict.</param>
-    /// <param name="nowMs">The time.</param>
     public string? TakeUndecided(IReadOnlyList<string> undecided, long nowMs)
     {
         // A tenant can cause another difference at once, so the pauses keep growing until a whole pause passes without one.
@@ -229,8 +224,6 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     }
 
     /// <summary>A database was compared alone.</summary>
-    /// <param name="database">Its name.</param>
-    /// <param name="result">The result.</param>
     /// <param name="isOfContent">Whether this node's content has not been replaced since that comparison began.</param>
     public void OnCompared(string database, VerificationResult result, bool isOfContent)
     {
@@ -278,10 +271,7 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     }
 
     /// <summary>A verification of all or of the changed databases has ended.</summary>
-    /// <param name="result">Its result.</param>
     /// <param name="isOfContent">Whether this node's content has not been replaced since that verification began.</param>
-    /// <param name="exists">Whether a database exists.</param>
-    /// <param name="nowMs">The time.</param>
     /// <returns>Whether the result counts for this node. It does not while a bad database awaits its examination.</returns>
     public bool OnVerified(VerificationResult result, bool isOfContent, Func<string, bool> exists, long nowMs)
     {

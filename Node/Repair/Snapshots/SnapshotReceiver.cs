@@ -15,7 +15,6 @@ namespace DistDb.Node.Repair.Snapshots;
 /// connection, it continues where it stopped. Thread safe.
 /// </summary>
 /// <param name="partCountOf">Returns a counter that increases while an offer or chunk from a node is arriving.</param>
-/// <param name="isConnected">Whether a node is connected.</param>
 internal sealed class SnapshotReceiver(
     string folder,
     Action<NodeId, PeerMessage> send,
@@ -320,7 +319,6 @@ internal sealed class SnapshotReceiver(
         }
     }
 
-    /// <summary>A snapshot that is being received.</summary>
     private sealed class Transfer(NodeId from, SnapshotOffer offer, string folder, long nowMs) : IDisposable
     {
         private readonly FileStream _file = new CountedFile(DatabaseFile.PathIn(folder, offer.Database), FileMode.Create, DiskUse.Replay);

@@ -16,10 +16,7 @@ namespace DistDb.Node.Repair.Snapshots;
 /// Gives peers snapshots of this node's files while they are in use (docs/design/log.md). It keeps a read transaction for each, and reads
 /// the chunks when they are requested, so it needs no room for a copy. Thread safe.
 /// </summary>
-/// <param name="send">Sends a message to a peer.</param>
-/// <param name="isConnected">Whether a peer is connected.</param>
 /// <param name="problem">Called with problems that an operator should know about.</param>
-/// <param name="instruments">Metrics, or null.</param>
 internal sealed class SnapshotSender(
     SnapshotSource source,
     Action<NodeId, PeerMessage> send,

@@ -16,7 +16,6 @@ namespace DistDb.Node.Repair.Snapshots;
 /// <param name="isConfirmed">See <see cref="IsConfirmed"/>.</param>
 /// <param name="onDamage">Called with a file that cannot be read, and the reason.</param>
 /// <param name="findBase">See <see cref="MemberHoldings.FindBaseFor"/>.</param>
-/// <param name="currentTerm">Returns this node's term.</param>
 internal sealed class SnapshotSource(
     DatabaseSet databases,
     RaftStorage log,

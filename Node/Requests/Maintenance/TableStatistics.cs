@@ -52,7 +52,6 @@ internal sealed partial class TableStatistics(
     }
 
     /// <summary>Called every few dozen milliseconds.</summary>
-    /// <param name="isReady">Whether this node is ready.</param>
     public void Sweep(bool isReady)
     {
         foreach (var (path, rowsMin) in databases.Options.Requests.TakeAnalyses())

@@ -8,7 +8,6 @@ namespace DistDb.Node.Requests.Offline;
 /// <summary>A write in the outbox. Immutable.</summary>
 /// <param name="Id">The write's idempotency key, or a random id. Unique among the outbox's writes to the same database.</param>
 /// <param name="Command">The write, with its number, time and seed, and the generated keys that were returned to its client.</param>
-/// <param name="Results">Its tentative results.</param>
 internal sealed record OfflineWrite(string Id, WriteCommand Command, IReadOnlyList<StatementResult> Results)
 {
     /// <summary>The memory of a write without its statements and results.</summary>
@@ -26,7 +25,6 @@ internal sealed record OfflineWrite(string Id, WriteCommand Command, IReadOnlyLi
     /// <summary>The last log entry that was visible to the write's tentative execution.</summary>
     public LogIndex Index { get; init; }
 
-    /// <summary>Its time limit.</summary>
     public TimeSpan Timeout { get; init; }
 
     /// <inheritdoc cref="OfflineService.IdOf"/>
@@ -69,10 +67,8 @@ internal sealed record OfflineWrite(string Id, WriteCommand Command, IReadOnlyLi
     public bool Repeats(Receipt attempt) =>
         Command.Offline!.TimeMs - attempt.TimeMs < (long)DatabaseOptions.RequestRetention.TotalMilliseconds;
 
-    /// <summary>Returns a copy of this write that is marked as an orphan.</summary>
     public OfflineWrite ToOrphan(OfflineConflict conflict) => this with { DatabaseId = OrphanPrefix + DatabaseId, Conflict = conflict };
 
-    /// <summary>Returns a copy of this write with a different context.</summary>
     public OfflineWrite With(Func<OfflineContext, OfflineContext> change) =>
         this with
         {

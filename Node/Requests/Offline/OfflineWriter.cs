@@ -44,7 +44,6 @@ internal sealed class OfflineWriter(Outbox outbox, OfflineService host, OfflineO
     public bool IsCutOff => _cutOff.IsCancellationRequested && !host.HasLeader;
 
     /// <summary>Executes a client's write. It cannot be cancelled, so a client that disconnects does not interrupt it.</summary>
-    /// <param name="write">The write.</param>
     /// <param name="timeout">The time limit for replication. Tentative execution gets the same limit again.</param>
     /// <param name="memory">Memory reservation for the result rows; null for no limit.</param>
     public async Task<WriteResult> WriteAsync(WriteCommand write, TimeSpan timeout, MemoryReservation? memory)

@@ -164,7 +164,6 @@ internal sealed class Outbox : IDisposable
         }
     }
 
-    /// <summary>Finds a write; null if it is not in the outbox.</summary>
     public OfflineWrite? Find(string database, string id)
     {
         lock (_lock)
@@ -335,7 +334,6 @@ internal sealed class Outbox : IDisposable
 
     /// <summary>Removes the writes that have already been executed, according to the receipts that an epoch start returned.</summary>
     /// <param name="epochStart">The epoch start.</param>
-    /// <param name="receipts">Its result.</param>
     /// <param name="now">The time to record for new conflicts.</param>
     /// <returns>The writes to send, in order.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
@@ -633,6 +631,5 @@ internal sealed record OutboxTotals(int WaitingCount, int ConflictCount, long By
 
 /// <summary>The writes to one database in an outbox.</summary>
 /// <param name="Writes">In order; at least one.</param>
-/// <param name="IsBlocked">Whether the writes are blocked by a conflict.</param>
 /// <param name="Obstacle">Why the last attempt to submit them has failed, or null.</param>
 internal sealed record OutboxQueue(IReadOnlyList<OfflineWrite> Writes, bool IsBlocked, Failure? Obstacle);

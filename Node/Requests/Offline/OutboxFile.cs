@@ -83,7 +83,6 @@ internal sealed class OutboxFile(string path, Action createFolder) : IDisposable
         });
 
     /// <summary>Writes the file again after <see cref="IsDeleted"/>, with the same id and numbers.</summary>
-    /// <param name="writes">All writes.</param>
     public void Restore(IReadOnlyList<OfflineWrite> writes) =>
         Use(_ =>
         {

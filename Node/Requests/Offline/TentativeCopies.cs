@@ -19,7 +19,6 @@ namespace DistDb.Node.Requests.Offline;
 /// is made when it is used, and again if the database or the outbox has changed underneath. The replica itself is only read. Thread safe.
 /// </summary>
 /// <param name="folder">The directory for the copies; the node empties it at startup.</param>
-/// <param name="stopping">Cancelled when the node stops.</param>
 internal sealed class TentativeCopies(
     string folder,
     Outbox outbox,
@@ -65,7 +64,6 @@ internal sealed class TentativeCopies(
     /// <summary>Leases a database's copy for a read.</summary>
     /// <param name="minIndex">An entry that this node has applied, and that the copy must include.</param>
     /// <returns>The lease and the copy's last entry, or a failure. Lease and failure are null if no writes are waiting.</returns>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public async Task<(DatabaseLease? Lease, LogIndex Index, Failure? Failure)> LeaseAsync(
         string database,
         LogIndex minIndex,

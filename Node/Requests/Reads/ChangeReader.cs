@@ -31,7 +31,6 @@ internal sealed class ChangeReader(
     private static readonly TimeSpan _logEndTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>Waits until a feed has the writes that this node has acknowledged. Returns null, or why it cannot be read.</summary>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public ValueTask<Failure?> AdmitAsync(string database, CancellationToken cancellationToken) =>
         barrier.WaitAsync(database, default, timeouts.NewDeadline(), cancellationToken);
 
@@ -39,7 +38,6 @@ internal sealed class ChangeReader(
     public LogIndex EndOf(string database) => position.AcknowledgedOf(database);
 
     /// <summary>Waits until this node has applied an entry, so that clients do not see older data here than on another node.</summary>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public Task WaitForAsync(string database, LogIndex index, CancellationToken cancellationToken) =>
         position.WaitForAsync(database, index, cancellationToken);
 
@@ -95,7 +93,6 @@ internal sealed class ChangeReader(
 
     /// <summary>Reads the next changes after a position, up to the size of a batch.</summary>
     /// <param name="after">The position; not higher than the last applied entry.</param>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public async Task<ChangesResult> ReadChangesAsync(string database, ChangePosition after, CancellationToken cancellationToken)
     {
         if (await AdmitAsync(database, cancellationToken) is { } refusal)

@@ -18,7 +18,6 @@ internal abstract record QueryResult
 
     /// <summary>The statement is a write, and was not executed.</summary>
     /// <param name="IsSchema">Whether it changes the schema.</param>
-    /// <param name="ReturnsRows">Whether it also returns rows.</param>
     public sealed record NotARead(bool IsSchema, bool ReturnsRows) : QueryResult;
 
     /// <summary>The query failed.</summary>

@@ -24,7 +24,6 @@ namespace DistDb.Node.Requests.Reads;
 /// <param name="waitMax">
 /// How long a read waits for other nodes, regardless of its deadline, so that its client can try a different node.
 /// </param>
-/// <param name="time">The clock.</param>
 internal sealed class ReadBarrier(
     WriteScheduler scheduler,
     ReplicaPosition position,
@@ -45,7 +44,6 @@ internal sealed class ReadBarrier(
     /// <param name="database">The database that is read; null for all, whose health the caller must check one by one. Entries of other
     /// databases do not delay the read.</param>
     /// <returns>Null, or why the read is not possible.</returns>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public async ValueTask<Failure?> WaitAsync(
         string? database,
         ReadConsistency consistency,
@@ -96,7 +94,6 @@ internal sealed class ReadBarrier(
     }
 
     /// <summary>Why this node does not serve a database, or null. Waits a moment if a copy or a verdict is about to arrive.</summary>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public ValueTask<Failure?> AdmitAsync(string? database, Deadline deadline, CancellationToken cancellationToken) =>
         IsWorthWaiting(database)
             ? new(WaitForFileAsync(database, deadline.Earlier(time.DeadlineAfter(_copyWaitMax)), cancellationToken))
@@ -105,7 +102,6 @@ internal sealed class ReadBarrier(
     /// <summary>Waits until this node has applied all committed entries, even if it serves no clients.</summary>
     /// <param name="lane">Their lane; null for all.</param>
     /// <returns>Null, or why that is not possible.</returns>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public Task<Failure?> CatchUpAsync(string? lane, Deadline deadline, CancellationToken cancellationToken) =>
         ReachAsync(lane, LogIndex.Zero, readIndex, deadline, cancellationToken);
 

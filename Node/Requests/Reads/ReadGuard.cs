@@ -35,7 +35,6 @@ internal sealed class ReadGuard(
     /// <param name="copy">Its tentative copy, which is never replaced during a read; null for the database itself.</param>
     /// <param name="refuse">Creates the result if the database cannot be read.</param>
     /// <param name="goesOn">Whether the result still needs the database after the read returns.</param>
-    /// <param name="cancellationToken">Cancels the wait for the database.</param>
     /// <returns>The outcome is null if the file is damaged. The lease is set if the result still needs the database.</returns>
     public async ValueTask<(T? Outcome, DatabaseLease? Lease)> ReadAsync<T>(
         string database,

@@ -27,7 +27,6 @@ internal sealed class StalenessTracker(ReplicaPosition position, Func<Cancellati
     /// Returns the index for a strong read, and records it. Under load, only some indexes are recorded, which slightly overstates the
     /// staleness.
     /// </summary>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public async Task<LogIndex> ReadIndexAsync(CancellationToken cancellationToken)
     {
         var askedAt = uptime();

@@ -78,7 +78,6 @@ internal sealed class TransactionReads(DatabaseSet databases, ReadBarrier barrie
 
     /// <summary>Executes or describes a statement in a read transaction, as soon as a reader's thread is free.</summary>
     /// <param name="describes">Whether to return its parameters and columns instead of executing it.</param>
-    /// <param name="memory">The memory reservation for its rows.</param>
     public async Task<ReadOutcome> ReadAsync(
         OpenSnapshot reading,
         Statement statement,

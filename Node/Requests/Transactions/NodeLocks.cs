@@ -148,7 +148,6 @@ internal sealed class NodeLocks(
         }
     }
 
-    /// <summary>Processes a reply of the leader.</summary>
     public void Receive(LockReply reply)
     {
         WriteLock? known = null;

@@ -72,7 +72,6 @@ internal sealed class Transaction(
     /// <summary>Identifies the transaction in the cluster.</summary>
     public Guid Id => id;
 
-    /// <summary>The transaction's options.</summary>
     public TransactionOptions Options => options;
 
     /// <summary>
@@ -90,7 +89,6 @@ internal sealed class Transaction(
     /// <summary>The error with which the transaction has ended; null if it is open, or has ended as its client wanted.</summary>
     public Failure? Loss => (_stage as RolledBack)?.Reason ?? (_stage as Unknown)?.Reason;
 
-    /// <summary>Whether the transaction has ended.</summary>
     public bool IsOver => _stage is not (Open or Committing);
 
     /// <summary>
@@ -233,11 +231,9 @@ internal sealed class Transaction(
         return new(Journal.Context, _begunAtMs.Value, asOf, Journal.Position, claim);
     }
 
-    /// <summary>The transaction's id in the list of activities.</summary>
     public string ActivityIdOn(NodeId self) => ActivityId.OfTransaction(self.Value, id);
 
     /// <summary>Describes the transaction for the list of activities.</summary>
-    /// <param name="self">This node.</param>
     public ActivityItem Describe(NodeId self)
     {
         var (sql, isRunning, _, _) = _progress;
@@ -654,7 +650,6 @@ internal sealed class Transaction(
         return outcome;
     }
 
-    /// <summary>Reads from the snapshot.</summary>
     private async Task<ReadOutcome> ReadAsync(
         OpenSnapshot reading,
         Statement statement,

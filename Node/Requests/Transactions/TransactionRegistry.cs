@@ -44,19 +44,16 @@ internal sealed class TransactionRegistry(
     private volatile bool _isClosed;
     private Deadline? _drainDeadline;
 
-    /// <summary>Settings.</summary>
     public TransactionLimits Limits => limits;
 
     /// <inheritdoc cref="NodeRuntime"/>
     public NodeRuntime Runtime => runtime;
 
-    /// <summary>The clock.</summary>
     public TimeProvider Time => runtime.Time;
 
     /// <summary>Whether new transactions are refused because the node is stopping.</summary>
     public bool IsClosed => _isClosed;
 
-    /// <summary>The open transactions.</summary>
     public IEnumerable<ActivityItem> List() => _transactions.Values.Select(t => t.Describe(self));
 
     /// <summary>Rolls a transaction back. False if it has ended, or is being committed.</summary>
@@ -130,7 +127,6 @@ internal sealed class TransactionRegistry(
             deadline.HasPassed || leaderlessEnd.HasPassed || availability.IsStopping || cancellationToken.IsCancellationRequested;
     }
 
-    /// <summary>Removes a transaction that has ended.</summary>
     public void Forget(Transaction transaction)
     {
         if (_transactions.TryRemove(transaction.Id, out _))

@@ -41,7 +41,6 @@ internal sealed class TransactionResources(NodeLocks locks, MemoryReservation me
 
     public TransactionPlace Place => _place;
 
-    /// <summary>The snapshot that the transaction holds, or null.</summary>
     public OpenSnapshot? Snapshot => (_place as TransactionPlace.OnSnapshot)?.Snapshot;
 
     /// <summary>The write lock that the transaction holds or is waiting for, or null.</summary>
