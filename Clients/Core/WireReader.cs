@@ -13,6 +13,8 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
     private readonly ReadOnlySpan<byte> _bytes = bytes;
     private int _position;
 
+    public delegate T ItemReader<T>(ref WireReader reader);
+
     /// <summary>True when all bytes were read.</summary>
     public readonly bool AtEnd => BytesLeft == 0;
 
@@ -74,16 +76,19 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
     /// <summary>Reads a value of <see cref="WireWriter.WriteOptionalText"/>.</summary>
     public string? ReadOptionalText() => ReadBool() ? ReadText() : null;
 
-    public string[] ReadTexts()
+    /// <summary>Reads a list of <see cref="WireWriter.WriteList"/>.</summary>
+    public T[] ReadList<T>(ItemReader<T> read)
     {
-        var values = new string[ReadCount()];
-        for (var i = 0; i < values.Length; i++)
+        var items = new T[ReadCount()];
+        for (var i = 0; i < items.Length; i++)
         {
-            values[i] = ReadText();
+            items[i] = read(ref this);
         }
 
-        return values;
+        return items;
     }
+
+    public string[] ReadTexts() => ReadList((ref r) => r.ReadText());
 
     public byte[] ReadBytes() => Take(ReadCount()).ToArray();
 

@@ -81,15 +81,17 @@ internal sealed class WireWriter
         BytesWritten += Encoding.UTF8.GetBytes(value, Reserve(count));
     }
 
-    /// <summary>Writes the number of texts, followed by the texts.</summary>
-    public void WriteTexts(IReadOnlyList<string> values)
+    /// <summary>Writes the number of items, followed by the items.</summary>
+    public void WriteList<T>(IReadOnlyList<T> items, Action<WireWriter, T> write)
     {
-        WriteUnsigned((ulong)values.Count);
-        foreach (var value in values)
+        WriteUnsigned((ulong)items.Count);
+        for (var i = 0; i < items.Count; i++)
         {
-            WriteText(value);
+            write(this, items[i]);
         }
     }
+
+    public void WriteTexts(IReadOnlyList<string> values) => WriteList(values, (w, value) => w.WriteText(value));
 
     /// <summary>Writes whether there is a text, followed by the text.</summary>
     public void WriteOptionalText(string? value)

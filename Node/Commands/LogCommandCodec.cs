@@ -206,9 +206,7 @@ internal static class LogCommandCodec
     public static void WriteCommand(WireWriter writer, WriteCommand command)
     {
         var hasMore = command.Role != TokenRole.Admin || command.Offline is not null;
-        writer.WriteSigned(command.Id.Node);
-        writer.WriteFixed64(command.Id.Incarnation);
-        writer.WriteSigned(command.Id.Sequence);
+        WriteId(writer, command.Id);
         writer.WriteText(command.Database);
         writer.WriteByte(
             (byte)(
@@ -260,17 +258,13 @@ internal static class LogCommandCodec
             return;
         }
 
-        writer.WriteUnsigned((ulong)command.Statements.Count);
-        foreach (var statement in command.Statements)
-        {
-            WriteStatement(writer, statement);
-        }
+        writer.WriteList(command.Statements, WriteStatement);
     }
 
     /// <exception cref="InvalidDataException">The bytes are damaged.</exception>
     public static WriteCommand ReadCommand(ref WireReader reader, bool skipsParameters = false)
     {
-        var id = new WriteId(reader.ReadInt32(), reader.ReadFixed64(), reader.ReadSigned());
+        var id = ReadId(ref reader);
         var database = reader.ReadText();
         var flags = reader.ReadByte();
         var more = (flags & FlagMore) != 0 ? reader.ReadByte() : (byte)TokenRole.Admin;
@@ -306,6 +300,15 @@ internal static class LogCommandCodec
             Role = role,
         };
     }
+
+    public static void WriteId(WireWriter writer, WriteId id)
+    {
+        writer.WriteSigned(id.Node);
+        writer.WriteFixed64(id.Incarnation);
+        writer.WriteSigned(id.Sequence);
+    }
+
+    public static WriteId ReadId(ref WireReader reader) => new(reader.ReadInt32(), reader.ReadFixed64(), reader.ReadSigned());
 
     public static void WriteStatement(WireWriter writer, Statement statement)
     {
@@ -512,11 +515,7 @@ internal static class LogCommandCodec
         writer.WriteRaw(arrival.Id.ToByteArray());
         writer.WriteRaw(arrival.Source.ToByteArray());
         WriteTokens(writer, arrival.Tokens);
-        writer.WriteUnsigned((ulong)arrival.Queries.Count);
-        foreach (var query in arrival.Queries)
-        {
-            WriteOperation(writer, new SaveQueryOperation(query));
-        }
+        writer.WriteList(arrival.Queries, (w, query) => WriteOperation(w, new SaveQueryOperation(query)));
     }
 
     /// <exception cref="InvalidDataException">The bytes are damaged.</exception>
@@ -524,12 +523,7 @@ internal static class LogCommandCodec
     {
         var (id, source) = (new Guid(reader.ReadRaw(16)), new Guid(reader.ReadRaw(16)));
         var tokens = ReadTokens(ref reader);
-        var queries = new SavedQuery[reader.ReadCount()];
-        for (var i = 0; i < queries.Length; i++)
-        {
-            queries[i] = reader.ReadByte() == OperationSaveQuery ? ReadQuery(ref reader) : throw Damaged();
-        }
-
+        var queries = reader.ReadList((ref r) => r.ReadByte() == OperationSaveQuery ? ReadQuery(ref r) : throw Damaged());
         return new(id, source, tokens, queries);
 
         static InvalidDataException Damaged() => new("A list of saved queries contains something else.");
@@ -545,19 +539,13 @@ internal static class LogCommandCodec
         }
     }
 
-    private static Arrival.Token[] ReadTokens(ref WireReader reader)
-    {
-        var tokens = new Arrival.Token[reader.ReadCount()];
-        for (var i = 0; i < tokens.Length; i++)
-        {
-            tokens[i] =
-                reader.ReadByte() == OperationCreateToken
-                    ? new(ReadToken(ref reader), reader.ReadSigned())
-                    : throw new InvalidDataException("A list of tokens contains something else.");
-        }
-
-        return tokens;
-    }
+    private static Arrival.Token[] ReadTokens(ref WireReader reader) =>
+        reader.ReadList(
+            (ref r) =>
+                r.ReadByte() == OperationCreateToken
+                    ? new Arrival.Token(ReadToken(ref r), r.ReadSigned())
+                    : throw new InvalidDataException("A list of tokens contains something else.")
+        );
 
     private static BootstrapCommand ReadBootstrap(ref WireReader reader) =>
         new(new Guid(reader.ReadRaw(16)), reader.ReadOptionalText()) { SchemaPolicy = (SchemaPolicy)reader.ReadByte() };
@@ -608,7 +596,7 @@ internal static class LogCommandCodec
             },
             OperationCreateToken => ReadToken(ref reader),
             OperationRevokeToken => new RevokeTokenOperation(reader.ReadText()),
-            OperationRecordReads => ReadRecordedReads(ref reader),
+            OperationRecordReads => new RecordReadsOperation(reader.ReadList(ReadRecordedRead)),
             OperationUseSqlite => new UseSqliteOperation(reader.ReadText(), reader.ReadText()),
             OperationSaveQuery => new SaveQueryOperation(ReadQuery(ref reader)),
             OperationSaveNewQuery => new SaveQueryOperation(ReadQuery(ref reader), Replaces: false),
@@ -631,18 +619,8 @@ internal static class LogCommandCodec
         writer.WriteByte(OperationRepair);
         writer.WriteText(repair.Name);
         writer.WriteSigned(repair.ComparedAt);
-        writer.WriteUnsigned((ulong)repair.Replaced.Count);
-        foreach (var node in repair.Replaced)
-        {
-            writer.WriteSigned(node);
-        }
-
-        writer.WriteUnsigned((ulong)repair.ClearedMarks.Count);
-        foreach (var mark in repair.ClearedMarks)
-        {
-            writer.WriteFixed64(mark);
-        }
-
+        writer.WriteList(repair.Replaced, (w, node) => w.WriteSigned(node));
+        writer.WriteList(repair.ClearedMarks, (w, mark) => w.WriteFixed64(mark));
         writer.WriteBool(repair.ConfirmsRejection);
         writer.WriteBool(repair.Keeper is not null);
         if (repair.Keeper is { } keeper)
@@ -651,40 +629,17 @@ internal static class LogCommandCodec
         }
     }
 
-    private static RepairOperation ReadRepair(ref WireReader reader)
-    {
-        var repair = new RepairOperation(reader.ReadText(), reader.ReadSigned());
-        var replaced = new int[reader.ReadCount()];
-        for (var i = 0; i < replaced.Length; i++)
+    private static RepairOperation ReadRepair(ref WireReader reader) =>
+        new(reader.ReadText(), reader.ReadSigned())
         {
-            replaced[i] = reader.ReadInt32();
-        }
-
-        var marks = new ulong[reader.ReadCount()];
-        for (var i = 0; i < marks.Length; i++)
-        {
-            marks[i] = reader.ReadFixed64();
-        }
-
-        return repair with
-        {
-            Replaced = replaced,
-            ClearedMarks = marks,
+            Replaced = reader.ReadList((ref r) => r.ReadInt32()),
+            ClearedMarks = reader.ReadList((ref r) => r.ReadFixed64()),
             ConfirmsRejection = reader.ReadBool(),
             Keeper = reader.ReadBool() ? reader.ReadFixed64() : null,
         };
-    }
 
-    private static RecordReadsOperation ReadRecordedReads(ref WireReader reader)
-    {
-        var reads = new RecordedRead[reader.ReadCount()];
-        for (var i = 0; i < reads.Length; i++)
-        {
-            reads[i] = new(reader.ReadSigned(), reader.ReadText(), reader.ReadOptionalText(), reader.ReadText(), reader.ReadText());
-        }
-
-        return new(reads);
-    }
+    private static RecordedRead ReadRecordedRead(ref WireReader reader) =>
+        new(reader.ReadSigned(), reader.ReadText(), reader.ReadOptionalText(), reader.ReadText(), reader.ReadText());
 
     private static void WriteToken(WireWriter writer, CreateTokenOperation create)
     {
@@ -756,41 +711,25 @@ internal static class LogCommandCodec
             throw new InvalidDataException($"Unknown flags {flags} of an offline write; they may have been written by a newer version.");
         }
 
-        var tables = (flags & OfflineTables) != 0 ? new UsedTable[reader.ReadCount()] : [];
-        for (var i = 0; i < tables.Length; i++)
-        {
-            tables[i] = new(reader.ReadText(), reader.ReadFixed64());
-        }
-
         return offline with
         {
             IsRepetition = (flags & OfflineRepetition) != 0,
             TimeMs = timeMs >= 0 ? timeMs : null,
             Seed = seed,
-            Tables = tables,
+            Tables = (flags & OfflineTables) != 0 ? reader.ReadList((ref r) => new UsedTable(r.ReadText(), r.ReadFixed64())) : [],
         };
     }
 
     private static void WriteKeys(WireWriter writer, GeneratedKeys keys)
     {
         writer.WriteValue(keys.Rowid is { } rowid ? SqlValue.From(rowid) : SqlValue.Null);
-        writer.WriteUnsigned((ulong)keys.Returned.Count);
-        foreach (var value in keys.Returned)
-        {
-            writer.WriteValue(value);
-        }
+        writer.WriteValues(keys.Returned);
     }
 
     private static GeneratedKeys ReadKeys(ref WireReader reader)
     {
         long? rowid = reader.ReadValue() is { Kind: SqlValueKind.Integer } key ? key.Integer : null;
-        var returned = new SqlValue[reader.ReadCount()];
-        for (var i = 0; i < returned.Length; i++)
-        {
-            returned[i] = reader.ReadValue();
-        }
-
-        return new(rowid, returned);
+        return new(rowid, reader.ReadValues(reader.ReadCount()));
     }
 
     private static void WriteBatch(WireWriter writer, WriteBatch batch)
@@ -870,9 +809,8 @@ internal static class LogCommandCodec
     {
         var rowsMax = reader.ReadSigned();
         var ageMaxMs = reader.ReadSigned();
-        var count = reader.ReadCount();
         var addresses = new Dictionary<int, string>();
-        for (var i = 0; i < count; i++)
+        for (var count = reader.ReadCount(); count > 0; count--)
         {
             addresses[reader.ReadInt32()] = reader.ReadText();
         }
@@ -940,12 +878,10 @@ internal static class LogCommandCodec
         var expectedKeys = (form & FormExpectedKeys) != 0 ? ReadKeys(ref reader) : null;
         var changedRowsMin = (form & FormChangedRows) != 0 ? reader.ReadSigned() : 0;
         var import = (form & FormImport) != 0 ? ImportPart.Read(ref reader) : null;
-        var references = (form & FormReferences) != 0 ? new ParameterReference[reader.ReadCount()] : [];
-        for (var i = 0; i < references.Length; i++)
-        {
-            references[i] = new(reader.ReadInt32(), reader.ReadInt32(), reader.ReadInt32(), reader.ReadOptionalText());
-        }
-
+        var references =
+            (form & FormReferences) != 0
+                ? reader.ReadList((ref r) => new ParameterReference(r.ReadInt32(), r.ReadInt32(), r.ReadInt32(), r.ReadOptionalText()))
+                : [];
         const int Optional = FormCounters | FormExpectedRows | FormReferences | FormExpectedKeys | FormChangedRows | FormImport;
         return new(sql, skipsParameters ? SkipParameters(ref reader, form & ~Optional) : ReadParameters(ref reader, form & ~Optional))
         {

@@ -32,20 +32,17 @@ internal static class StatementResultCodec
     }
 
     /// <exception cref="InvalidDataException">The bytes are damaged.</exception>
-    public static IReadOnlyList<StatementResult> Read(ref WireReader reader)
-    {
-        var results = new StatementResult[reader.ReadCount()];
-        for (var i = 0; i < results.Length; i++)
-        {
-            var (rowsAffected, lastInsertId, has) = (reader.ReadSigned(), reader.ReadSigned(), reader.ReadByte());
-            results[i] = new(rowsAffected, lastInsertId, (has & 1) != 0 ? ReadRows(ref reader) : null)
+    public static IReadOnlyList<StatementResult> Read(ref WireReader reader) =>
+        reader.ReadList(
+            (ref r) =>
             {
-                Counters = (has & 2) != 0 ? reader.ReadCounters() : null,
-            };
-        }
-
-        return results;
-    }
+                var (rowsAffected, lastInsertId, has) = (r.ReadSigned(), r.ReadSigned(), r.ReadByte());
+                return new StatementResult(rowsAffected, lastInsertId, (has & 1) != 0 ? ReadRows(ref r) : null)
+                {
+                    Counters = (has & 2) != 0 ? r.ReadCounters() : null,
+                };
+            }
+        );
 
     private static void WriteRows(WireWriter writer, RowSet rows)
     {
@@ -76,16 +73,6 @@ internal static class StatementResultCodec
             types[i] = reader.ReadText();
         }
 
-        var rows = new SqlValue[reader.ReadCount()][];
-        for (var r = 0; r < rows.Length; r++)
-        {
-            rows[r] = new SqlValue[columns.Length];
-            for (var c = 0; c < columns.Length; c++)
-            {
-                rows[r][c] = reader.ReadValue();
-            }
-        }
-
-        return new(columns, types, rows);
+        return new(columns, types, reader.ReadList((ref r) => r.ReadValues(columns.Length)));
     }
 }

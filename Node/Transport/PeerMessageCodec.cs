@@ -82,13 +82,13 @@ internal static class PeerMessageCodec
                 break;
             case WriteRefused m:
                 writer.WriteByte((byte)MessageKind.WriteRefused);
-                WriteId(writer, m.Id);
+                LogCommandCodec.WriteId(writer, m.Id);
                 writer.WriteSigned(m.Term.Value);
                 WriteFailure(writer, m.Failure);
                 break;
             case WriteDuplicate m:
                 writer.WriteByte((byte)MessageKind.WriteDuplicate);
-                WriteId(writer, m.Id);
+                LogCommandCodec.WriteId(writer, m.Id);
                 writer.WriteSigned(m.Term.Value);
                 writer.WriteSigned(m.Index.Value);
                 StatementResultCodec.Write(writer, m.Results);
@@ -278,7 +278,7 @@ internal static class PeerMessageCodec
         writer.WriteBool(commit.Rules.WithoutForeignKeys);
         writer.WriteBool(commit.Rules.HidesIds);
         writer.WriteBool(commit.Rules.HidesRowids);
-        WriteSteps(writer, commit.Steps);
+        writer.WriteList(commit.Steps, WriteStep);
         writer.WriteSigned(commit.Effect.RowsAffected);
         writer.WriteSigned(commit.Effect.LastInsertId);
         writer.WriteSigned(commit.Position);
@@ -301,7 +301,7 @@ internal static class PeerMessageCodec
                 HidesIds = reader.ReadBool(),
                 HidesRowids = reader.ReadBool(),
             },
-            ReadSteps(ref reader),
+            reader.ReadList(ReadStep),
             new(reader.ReadSigned(), reader.ReadSigned()),
             reader.ReadSigned(),
             reader.ReadInt32()
@@ -317,42 +317,30 @@ internal static class PeerMessageCodec
         return write with { Command = write.Command with { Commit = commit } };
     }
 
-    private static void WriteSteps(WireWriter writer, IReadOnlyList<JournalStep> steps)
+    private static void WriteStep(WireWriter writer, JournalStep step)
     {
-        writer.WriteUnsigned((ulong)steps.Count);
-        foreach (var step in steps)
+        writer.WriteByte(
+            (byte)((step.Digest is null ? 0 : 1) | (step.Logged is null ? 0 : 2) | (step.HasFailed ? 4 : 0) | (step.ContinuesRowid ? 8 : 0))
+        );
+        LogCommandCodec.WriteStatement(writer, step.Statement);
+        if (step.Digest is { } digest)
         {
-            writer.WriteByte(
-                (byte)(
-                    (step.Digest is null ? 0 : 1) | (step.Logged is null ? 0 : 2) | (step.HasFailed ? 4 : 0) | (step.ContinuesRowid ? 8 : 0)
-                )
-            );
-            LogCommandCodec.WriteStatement(writer, step.Statement);
-            if (step.Digest is { } digest)
-            {
-                writer.WriteFixed64((ulong)(digest >> 64));
-                writer.WriteFixed64((ulong)digest);
-            }
+            writer.WriteFixed64((ulong)(digest >> 64));
+            writer.WriteFixed64((ulong)digest);
+        }
 
-            if (step.HasFailed)
-            {
-                LogCommandCodec.WriteStatement(writer, step.Logged!);
-            }
+        if (step.HasFailed)
+        {
+            LogCommandCodec.WriteStatement(writer, step.Logged!);
         }
     }
 
-    private static JournalStep[] ReadSteps(ref WireReader reader)
+    private static JournalStep ReadStep(ref WireReader reader)
     {
-        var steps = new JournalStep[reader.ReadCount()];
-        for (var i = 0; i < steps.Length; i++)
-        {
-            var (has, statement) = (reader.ReadByte(), LogCommandCodec.ReadStatement(ref reader));
-            UInt128? digest = (has & 1) != 0 ? new(reader.ReadFixed64(), reader.ReadFixed64()) : null;
-            var logged = (has & 4) != 0 ? LogCommandCodec.ReadStatement(ref reader) : statement;
-            steps[i] = new(statement, digest, (has & 2) != 0 ? logged : null, ContinuesRowid: (has & 8) != 0);
-        }
-
-        return steps;
+        var (has, statement) = (reader.ReadByte(), LogCommandCodec.ReadStatement(ref reader));
+        UInt128? digest = (has & 1) != 0 ? new(reader.ReadFixed64(), reader.ReadFixed64()) : null;
+        var logged = (has & 4) != 0 ? LogCommandCodec.ReadStatement(ref reader) : statement;
+        return new(statement, digest, (has & 2) != 0 ? logged : null, ContinuesRowid: (has & 8) != 0);
     }
 
     private static void WriteLockRequest(WireWriter writer, LockRequest request)
@@ -536,7 +524,7 @@ internal static class PeerMessageCodec
                 writer.WriteSigned(m.LeaderCommit.Value);
                 writer.WriteSigned(m.ReadRound);
                 writer.WriteBool(m.WantsAnswer);
-                WriteEntries(writer, m.Entries);
+                writer.WriteList(m.Entries, WriteEntry);
                 break;
             case AppendEntriesAccepted m:
                 Begin(MessageKind.AppendEntriesAccepted);
@@ -576,101 +564,79 @@ internal static class PeerMessageCodec
         }
     }
 
-    private static PeerMessage Read(MessageKind kind, ref WireReader reader, NodeId from, NodeId to)
-    {
-        switch (kind)
+    private static PeerMessage Read(MessageKind kind, ref WireReader reader, NodeId from, NodeId to) =>
+        kind switch
         {
-            case <= MessageKind.InstallSnapshot or MessageKind.LeaseRequest or MessageKind.LeaseResponse:
-                var term = new Term(reader.ReadSigned());
-                return new RaftPeerMessage(ReadRaft(kind, ref reader, from, to, term));
-            case MessageKind.ForwardedWrite:
-                return ReadForwarded(ref reader);
-            case MessageKind.Commits:
-                return ReadCommit(ref reader);
-            case MessageKind.WriteRefused:
-                return new WriteRefused(ReadId(ref reader), new(reader.ReadSigned()), ReadFailure(ref reader));
-            case MessageKind.WriteDuplicate:
-                return new WriteDuplicate(
-                    ReadId(ref reader),
-                    new(reader.ReadSigned()),
-                    new(reader.ReadSigned()),
-                    StatementResultCodec.Read(ref reader)
-                );
-            case MessageKind.NodeReport:
-                return new NodeReport(
-                    reader.ReadSigned(),
-                    reader.ReadInt32(),
-                    reader.ReadBytes(),
-                    new(reader.ReadSigned(), reader.ReadSigned(), reader.ReadBool(), ReadIndex(ref reader), reader.ReadSigned())
-                )
-                {
-                    Suspects = reader.ReadTexts(),
-                    Holdings = new(ReadIndex(ref reader), ReadIndex(ref reader), reader.ReadInt32()),
-                    IsCopying = reader.ReadBool(),
-                    IsBehind = reader.ReadBool(),
-                    Marks = ReadMarks(ref reader),
-                };
-            case MessageKind.SnapshotRequest:
-                return new SnapshotRequest(ReadIndex(ref reader), reader.ReadText());
-            case MessageKind.SnapshotOffer:
-                return new SnapshotOffer(
-                    reader.ReadFixed64(),
-                    reader.ReadText(),
-                    ReadIndex(ref reader),
-                    new(reader.ReadSigned()),
-                    new(reader.ReadSigned()),
-                    ReadSnapshotBytes(ref reader)
-                )
-                {
-                    IsConfirmed = reader.ReadBool(),
-                    Positions = ReadPositions(ref reader),
-                    EntryBytes = ReadSnapshotBytes(ref reader, min: 0),
-                };
-            case MessageKind.SnapshotChunkRequest:
-                return new SnapshotChunkRequest(reader.ReadFixed64(), reader.ReadSigned());
-            case MessageKind.SnapshotChunk:
-                return new SnapshotChunk(reader.ReadFixed64(), reader.ReadSigned(), reader.ReadBytes())
-                {
-                    Offset = reader.ReadSigned(),
-                    Sha256 = reader.ReadBytes(),
-                };
-            case MessageKind.LockRequest:
-                return ReadLockRequest(ref reader);
-            case MessageKind.LockReply:
-                return ReadLockReply(ref reader);
-            case MessageKind.ComparisonRequest:
-                return new ComparisonRequest(ReadIndex(ref reader), reader.ReadOptionalText());
-            case MessageKind.ComparisonReply:
-                return new ComparisonReply(ReadIndex(ref reader), (ComparisonStage)reader.ReadByte())
-                {
-                    Reports = reader.ReadBytes(),
-                    Problem = reader.ReadOptionalText(),
-                };
-            case MessageKind.ComparisonEnd:
-                return new ComparisonEnd(ReadIndex(ref reader));
-            case MessageKind.VerificationRequest:
-                return new VerificationRequest(ReadIndex(ref reader));
-            case MessageKind.VerificationNotice:
-                return new VerificationNotice(reader.ReadBytes());
-            case MessageKind.MembershipRequest:
-                return new MembershipRequest(reader.ReadSigned(), ReadChange(ref reader)) { Caller = ReadCaller(ref reader) };
-            case MessageKind.MembershipRefused:
-                return new MembershipRefused(reader.ReadSigned(), ReadFailure(ref reader));
-            default:
-                throw new InvalidDataException($"Unknown peer message kind {kind}.");
-        }
-    }
+            <= MessageKind.InstallSnapshot or MessageKind.LeaseRequest or MessageKind.LeaseResponse => new RaftPeerMessage(
+                ReadRaft(kind, ref reader, from, to, new(reader.ReadSigned()))
+            ),
+            MessageKind.ForwardedWrite => ReadForwarded(ref reader),
+            MessageKind.Commits => ReadCommit(ref reader),
+            MessageKind.WriteRefused => new WriteRefused(
+                LogCommandCodec.ReadId(ref reader),
+                new(reader.ReadSigned()),
+                ReadFailure(ref reader)
+            ),
+            MessageKind.WriteDuplicate => new WriteDuplicate(
+                LogCommandCodec.ReadId(ref reader),
+                new(reader.ReadSigned()),
+                new(reader.ReadSigned()),
+                StatementResultCodec.Read(ref reader)
+            ),
+            MessageKind.NodeReport => new NodeReport(
+                reader.ReadSigned(),
+                reader.ReadInt32(),
+                reader.ReadBytes(),
+                new(reader.ReadSigned(), reader.ReadSigned(), reader.ReadBool(), ReadIndex(ref reader), reader.ReadSigned())
+            )
+            {
+                Suspects = reader.ReadTexts(),
+                Holdings = new(ReadIndex(ref reader), ReadIndex(ref reader), reader.ReadInt32()),
+                IsCopying = reader.ReadBool(),
+                IsBehind = reader.ReadBool(),
+                Marks = reader.ReadList(ReadMark),
+            },
+            MessageKind.SnapshotRequest => new SnapshotRequest(ReadIndex(ref reader), reader.ReadText()),
+            MessageKind.SnapshotOffer => new SnapshotOffer(
+                reader.ReadFixed64(),
+                reader.ReadText(),
+                ReadIndex(ref reader),
+                new(reader.ReadSigned()),
+                new(reader.ReadSigned()),
+                ReadSnapshotBytes(ref reader)
+            )
+            {
+                IsConfirmed = reader.ReadBool(),
+                Positions = ReadPositions(ref reader),
+                EntryBytes = ReadSnapshotBytes(ref reader, min: 0),
+            },
+            MessageKind.SnapshotChunkRequest => new SnapshotChunkRequest(reader.ReadFixed64(), reader.ReadSigned()),
+            MessageKind.SnapshotChunk => new SnapshotChunk(reader.ReadFixed64(), reader.ReadSigned(), reader.ReadBytes())
+            {
+                Offset = reader.ReadSigned(),
+                Sha256 = reader.ReadBytes(),
+            },
+            MessageKind.LockRequest => ReadLockRequest(ref reader),
+            MessageKind.LockReply => ReadLockReply(ref reader),
+            MessageKind.ComparisonRequest => new ComparisonRequest(ReadIndex(ref reader), reader.ReadOptionalText()),
+            MessageKind.ComparisonReply => new ComparisonReply(ReadIndex(ref reader), (ComparisonStage)reader.ReadByte())
+            {
+                Reports = reader.ReadBytes(),
+                Problem = reader.ReadOptionalText(),
+            },
+            MessageKind.ComparisonEnd => new ComparisonEnd(ReadIndex(ref reader)),
+            MessageKind.VerificationRequest => new VerificationRequest(ReadIndex(ref reader)),
+            MessageKind.VerificationNotice => new VerificationNotice(reader.ReadBytes()),
+            MessageKind.MembershipRequest => new MembershipRequest(reader.ReadSigned(), ReadChange(ref reader))
+            {
+                Caller = ReadCaller(ref reader),
+            },
+            MessageKind.MembershipRefused => new MembershipRefused(reader.ReadSigned(), ReadFailure(ref reader)),
+            _ => throw new InvalidDataException($"Unknown peer message kind {kind}."),
+        };
 
-    private static MarkReport[] ReadMarks(ref WireReader reader)
-    {
-        var marks = new MarkReport[reader.ReadCount()];
-        for (var i = 0; i < marks.Length; i++)
-        {
-            marks[i] = new(reader.ReadText(), ReadIndex(ref reader), ReadIndex(ref reader), reader.ReadBool(), reader.ReadText());
-        }
-
-        return marks;
-    }
+    private static MarkReport ReadMark(ref WireReader reader) =>
+        new(reader.ReadText(), ReadIndex(ref reader), ReadIndex(ref reader), reader.ReadBool(), reader.ReadText());
 
     private static Message ReadRaft(MessageKind kind, ref WireReader reader, NodeId from, NodeId to, Term term) =>
         kind switch
@@ -745,15 +711,11 @@ internal static class PeerMessageCodec
         return new(from, to, term, prevLogIndex, prevLogTerm, ReadEntries(ref reader, prevLogIndex), commit, readRound, wantsAnswer);
     }
 
-    private static void WriteEntries(WireWriter writer, IReadOnlyList<Entry> entries)
+    private static void WriteEntry(WireWriter writer, Entry entry)
     {
-        writer.WriteUnsigned((ulong)entries.Count);
-        foreach (var entry in entries)
-        {
-            writer.WriteSigned(entry.Term.Value);
-            writer.WriteByte((byte)entry.Kind);
-            writer.WriteBytes(entry.Data.Span);
-        }
+        writer.WriteSigned(entry.Term.Value);
+        writer.WriteByte((byte)entry.Kind);
+        writer.WriteBytes(entry.Data.Span);
     }
 
     private static Entry[] ReadEntries(ref WireReader reader, LogIndex prevLogIndex)
@@ -801,15 +763,6 @@ internal static class PeerMessageCodec
             3 => new AddressChange(new(reader.ReadInt32()), reader.ReadText()),
             var kind => throw new InvalidDataException($"Unknown membership change kind {kind}."),
         };
-
-    private static void WriteId(WireWriter writer, WriteId id)
-    {
-        writer.WriteSigned(id.Node);
-        writer.WriteFixed64(id.Incarnation);
-        writer.WriteSigned(id.Sequence);
-    }
-
-    private static WriteId ReadId(ref WireReader reader) => new(reader.ReadInt32(), reader.ReadFixed64(), reader.ReadSigned());
 
     private static void WriteFailure(WireWriter writer, Failure failure)
     {

@@ -24,11 +24,7 @@ internal static class CallCodec
         writer.WriteOptionalText(call.TraceParent);
         writer.WriteOptionalText(call.TraceState);
         WriteOptional(writer, call.Counters);
-        writer.WriteUnsigned((ulong)call.Statements.Count);
-        for (var i = 0; i < call.Statements.Count; i++)
-        {
-            WriteStatement(writer, call.Statements[i]);
-        }
+        writer.WriteList(call.Statements, WriteStatement);
     }
 
     /// <summary>

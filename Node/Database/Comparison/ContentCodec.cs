@@ -26,17 +26,8 @@ internal static class ContentCodec
     }
 
     /// <exception cref="InvalidDataException">The bytes are damaged.</exception>
-    public static IReadOnlyList<TableDigest> DecodeTables(ReadOnlySpan<byte> bytes)
-    {
-        var reader = new WireReader(bytes);
-        var tables = new TableDigest[reader.ReadCount()];
-        for (var i = 0; i < tables.Length; i++)
-        {
-            tables[i] = new(reader.ReadText(), reader.ReadSigned(), ReadHash(ref reader), reader.ReadBool());
-        }
-
-        return tables;
-    }
+    public static IReadOnlyList<TableDigest> DecodeTables(ReadOnlySpan<byte> bytes) =>
+        new WireReader(bytes).ReadList<TableDigest>((ref r) => new(r.ReadText(), r.ReadSigned(), ReadHash(ref r), r.ReadBool()));
 
     public static void WriteHash(WireWriter writer, UInt128 hash)
     {

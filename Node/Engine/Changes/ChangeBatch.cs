@@ -128,18 +128,7 @@ internal sealed record ChangeBatch(ChangePosition Position, int Number, long Tim
 
         for (; count > 0; count--)
         {
-            switch ((SqlValueKind)reader.ReadByte())
-            {
-                case SqlValueKind.Integer:
-                    _ = reader.ReadUnsigned();
-                    break;
-                case SqlValueKind.Real:
-                    _ = reader.ReadFixed64();
-                    break;
-                case SqlValueKind.Text or SqlValueKind.Blob:
-                    SkipText(ref reader);
-                    break;
-            }
+            _ = reader.ReadRawValue(out _, out _);
         }
     }
 

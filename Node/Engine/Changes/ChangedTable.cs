@@ -157,11 +157,7 @@ internal sealed class ChangedTable
             writer.WriteByte((byte)((column.IsReal ? FlagReal : 0) | (column.IsRowid ? FlagRowid : 0)));
         }
 
-        writer.WriteUnsigned((ulong)Key.Count);
-        foreach (var column in Key)
-        {
-            writer.WriteUnsigned((ulong)column);
-        }
+        writer.WriteList(Key, (w, column) => w.WriteUnsigned((ulong)column));
     }
 
     /// <exception cref="InvalidDataException">The bytes are damaged.</exception>
@@ -170,24 +166,19 @@ internal sealed class ChangedTable
         var name = reader.ReadText();
         var hasRowid = (reader.ReadByte() & FlagHasRowid) != 0;
         var rowidName = reader.ReadText();
-        var columns = new Column[reader.ReadCount()];
-        for (var i = 0; i < columns.Length; i++)
-        {
-            var column = reader.ReadText();
-            var flags = reader.ReadByte();
-            columns[i] = new(column, (flags & FlagReal) != 0, (flags & FlagRowid) != 0);
-        }
-
-        var key = new int[reader.ReadCount()];
-        for (var i = 0; i < key.Length; i++)
-        {
-            var position = reader.ReadUnsigned();
-            key[i] =
-                position < (ulong)columns.Length
+        var columns = reader.ReadList(
+            (ref r) =>
+            {
+                var (column, flags) = (r.ReadText(), r.ReadByte());
+                return new Column(column, (flags & FlagReal) != 0, (flags & FlagRowid) != 0);
+            }
+        );
+        var key = reader.ReadList(
+            (ref r) =>
+                r.ReadUnsigned() is var position && position < (ulong)columns.Length
                     ? (int)position
-                    : throw new InvalidDataException($"Key column {position} is out of range; there are {columns.Length} columns.");
-        }
-
+                    : throw new InvalidDataException($"Key column {position} is out of range; there are {columns.Length} columns.")
+        );
         return new(name, hasRowid, rowidName, columns, key);
     }
 

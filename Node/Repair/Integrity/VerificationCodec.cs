@@ -18,12 +18,10 @@ namespace DistDb.Node.Repair.Integrity;
 /// </summary>
 internal static class VerificationCodec
 {
-    private delegate T ReadItem<T>(ref WireReader reader);
-
     public static byte[] Encode(IReadOnlyList<DatabaseReport> reports)
     {
         var writer = new WireWriter();
-        WriteList(writer, reports, report =>
+        writer.WriteList(reports, (writer, report) =>
         {
             ContentCodec.WriteHash(writer, report.Hash);
             writer.WriteOptionalText(report.Damage);
@@ -40,17 +38,15 @@ internal static class VerificationCodec
     public static IReadOnlyList<DatabaseReport> DecodeReports(ReadOnlySpan<byte> bytes)
     {
         var reader = new WireReader(bytes);
-        return ReadList<DatabaseReport>(ref reader, (ref r) => new(
-                ContentCodec.ReadHash(ref r),
-                r.ReadOptionalText(),
-                r.ReadBool(),
-                r.ReadOptionalText()
-            )
-            {
-                Mark = FileMark.Decode(r.ReadBytes()),
-                CopyArrival = r.ReadSigned(),
-                Tables = r.ReadBytes(),
-            });
+        return reader.ReadList<DatabaseReport>(
+            (ref r) =>
+                new(ContentCodec.ReadHash(ref r), r.ReadOptionalText(), r.ReadBool(), r.ReadOptionalText())
+                {
+                    Mark = FileMark.Decode(r.ReadBytes()),
+                    CopyArrival = r.ReadSigned(),
+                    Tables = r.ReadBytes(),
+                }
+        );
     }
 
     public static byte[] Encode(VerificationResult result)
@@ -60,18 +56,18 @@ internal static class VerificationCodec
         writer.WriteSigned((long)result.Duration.TotalMilliseconds);
         writer.WriteBool(result.Repairs);
         writer.WriteByte((byte)result.Outcome);
-        WriteList(writer, result.Nodes, verdict =>
+        writer.WriteList(result.Nodes, (writer, verdict) =>
         {
             writer.WriteSigned(verdict.Node.Value);
             writer.WriteByte((byte)verdict.Health);
             writer.WriteOptionalText(verdict.Damage);
             writer.WriteOptionalText(verdict.Problem);
         });
-        WriteList(writer, result.Differences, difference =>
+        writer.WriteList(result.Differences, (writer, difference) =>
         {
             writer.WriteText(difference.Database);
             writer.WriteText(difference.Table);
-            WriteList(writer, difference.Nodes, node => writer.WriteSigned(node.Value));
+            writer.WriteList(difference.Nodes, (w, node) => w.WriteSigned(node.Value));
             writer.WriteText(difference.Detail);
         });
         writer.WriteByte((byte)result.Scope);
@@ -95,10 +91,10 @@ internal static class VerificationCodec
             TimeSpan.FromMilliseconds(reader.ReadSigned()),
             reader.ReadBool(),
             (VerificationOutcome)reader.ReadByte(),
-            ReadList<NodeVerdict>(ref reader, (ref r) =>
-                new(ReadNode(ref r), (ComparisonVerdict)r.ReadByte(), r.ReadOptionalText(), r.ReadOptionalText())
+            reader.ReadList<NodeVerdict>(
+                (ref r) => new(ReadNode(ref r), (ComparisonVerdict)r.ReadByte(), r.ReadOptionalText(), r.ReadOptionalText())
             ),
-            ReadList<TableDifference>(ref reader, (ref r) => new(r.ReadText(), r.ReadText(), ReadList(ref r, ReadNode), r.ReadText()))
+            reader.ReadList<TableDifference>((ref r) => new(r.ReadText(), r.ReadText(), r.ReadList(ReadNode), r.ReadText()))
         )
         {
             Scope = (VerificationScope)reader.ReadByte(),
@@ -112,24 +108,4 @@ internal static class VerificationCodec
     }
 
     private static NodeId ReadNode(ref WireReader reader) => new(reader.ReadInt32());
-
-    private static void WriteList<T>(WireWriter writer, IReadOnlyList<T> items, Action<T> write)
-    {
-        writer.WriteUnsigned((ulong)items.Count);
-        foreach (var item in items)
-        {
-            write(item);
-        }
-    }
-
-    private static T[] ReadList<T>(ref WireReader reader, ReadItem<T> read)
-    {
-        var items = new T[reader.ReadCount()];
-        for (var i = 0; i < items.Length; i++)
-        {
-            items[i] = read(ref reader);
-        }
-
-        return items;
-    }
 }
