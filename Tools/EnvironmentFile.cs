@@ -31,8 +31,7 @@ internal static partial class EnvironmentFile
                 throw new ToolException(
                     $"The file {Path.GetFullPath(Name)} belongs to another user, or is writable by all users, so its settings could send "
                         + "your token to any address. Nothing was done; use another directory, or correct the "
-                        + "file's owner and permissions.",
-                    ExitCode.Failure
+                        + "file's owner and permissions."
                 );
             }
 
@@ -45,7 +44,7 @@ internal static partial class EnvironmentFile
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new ToolException($"The file {Name} cannot be read. {e.Message}", ExitCode.Failure);
+            throw new ToolException($"The file {Name} cannot be read. {e.Message}");
         }
     }
 
@@ -65,8 +64,7 @@ internal static partial class EnvironmentFile
             return OwnLine().IsMatch(line)
                 ? throw new ToolException(
                     $"The setting in line {index + 1} of {Name} is invalid. Nothing was done; write it as NAME=value, and put the "
-                        + "value in double quotes if it contains an apostrophe.",
-                    ExitCode.Failure
+                        + "value in double quotes if it contains an apostrophe."
                 )
                 : false;
         }

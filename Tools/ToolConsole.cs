@@ -63,6 +63,15 @@ internal static partial class ToolConsole
     /// <summary>Escapes control characters, so that data cannot control the terminal.</summary>
     public static string Printable(string text) => Control().Replace(text, Escape);
 
+    /// <summary>Prints warnings whose text comes from a node or a file, and may therefore contain control characters.</summary>
+    public static void Warn(TextWriter error, IEnumerable<string> warnings)
+    {
+        foreach (var warning in warnings)
+        {
+            error.WriteLine($"Warning: {Printable(warning)}");
+        }
+    }
+
     /// <summary>Like <see cref="Printable"/>, but keeps line breaks and tabs.</summary>
     public static string PrintableLines(string text) =>
         Control().Replace(text.Replace("\r\n", "\n"), control => control.Value is "\n" or "\t" ? control.Value : Escape(control));

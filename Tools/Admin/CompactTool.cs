@@ -21,7 +21,6 @@ internal static class CompactTool
     public static Command Create()
     {
         var database = new Argument<string?>("database") { Description = "The database [default: all]", Arity = ArgumentArity.ZeroOrOne };
-        var connection = new ConnectionOptions();
         var command = new Command(
             "compact",
             """
@@ -36,22 +35,12 @@ internal static class CompactTool
         {
             database,
         };
-        connection.AddTo(command);
-        command.SetTool(
-            (parsed, cancellation) =>
-                RunAsync(connection.Read(parsed), parsed.GetValue(database), parsed.InvocationConfiguration.Output, cancellation)
-        );
-        return command;
+        return AdminTool.Define(command, tool => RunAsync(tool, tool.Parsed.GetValue(database)));
     }
 
-    private static async Task<int> RunAsync(
-        ConnectionSettings settings,
-        string? database,
-        TextWriter output,
-        CancellationToken cancellation
-    )
+    private static async Task<int> RunAsync(AdminTool tool, string? database)
     {
-        using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
+        var (_, settings, cluster, cancellation) = tool;
         var provider = cluster.CreateProviderCluster(retryTime: TimeSpan.Zero);
         foreach (var name in database is null ? await ListAsync(cluster, cancellation) : [database])
         {
@@ -64,7 +53,7 @@ internal static class CompactTool
                 settings.Json ? new JsonObject { ["database"] = name, ["unused_bytes"] = unused }.ToJsonString()
                 : unused == 0 ? $"{name}: no unused space."
                 : $"{name}: each node releases {Units.Size(unused)} in the background.";
-            output.WriteLine(line);
+            tool.Output.WriteLine(line);
         }
 
         return ExitCode.Success;

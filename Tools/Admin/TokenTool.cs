@@ -92,7 +92,7 @@ internal static class TokenTool
                     await tool.Output.WriteLineAsync(token.GetString());
                 }
 
-                throw new ToolException(json.RootElement.GetProperty("detail").ToString(), ExitCode.Failure);
+                throw new ToolException(json.RootElement.GetProperty("detail").ToString());
             },
             tool.Cancellation,
             accepted: HttpStatusCode.GatewayTimeout

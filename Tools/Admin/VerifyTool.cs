@@ -128,7 +128,7 @@ internal static class VerifyTool
         )
             is { } found
             ? await cluster.ReachAsync(id, found.Address, cancellation)
-            : throw new ToolException($"The cluster has no node {id}. Nothing was done; see distdb status.", ExitCode.Failure);
+            : throw new ToolException($"The cluster has no node {id}. Nothing was done; see distdb status.");
 
     private static void Show(IAnsiConsole console, VerificationStatus answer, string verdict)
     {

@@ -180,8 +180,7 @@ internal static class BackupTool
         {
             throw new ToolException(
                 $"{ApiAdvice.ForTools(e)} If you cannot start a majority of the nodes, 'distdb backup --consistency "
-                    + "local' saves the data of one node.",
-                ExitCode.Failure
+                    + "local' saves the data of one node."
             );
         }
     }
@@ -189,8 +188,7 @@ internal static class BackupTool
     private static ToolException Incomplete(string gaps) =>
         new(
             $"The backup does not contain {gaps}, because the node has no intact copy. It contains all other databases. Keep your older "
-                + "backups, and try another node (--url) or run 'distdb doctor'.",
-            ExitCode.Failure
+                + "backups, and try another node (--url) or run 'distdb doctor'."
         );
 
     /// <summary>An operator who has given the nodes a key may assume that it encrypts every backup, but downloads are plain.</summary>
@@ -205,8 +203,7 @@ internal static class BackupTool
         {
             throw new ToolException(
                 "The cluster encrypts its scheduled backups, but this backup would not be encrypted. Nothing was written; run "
-                    + "'distdb backup' with --backup-key-file, or with --allow-unencrypted.",
-                ExitCode.Failure
+                    + "'distdb backup' with --backup-key-file, or with --allow-unencrypted."
             );
         }
     }

@@ -107,8 +107,7 @@ internal sealed class CheckOptions
                         report.DamagedInUse is []
                             ? ""
                             : $" To make the next scheduled backup store them again, delete {NameList.Abbreviate(report.DamagedInUse)}."
-                    ),
-                ExitCode.Failure
+                    )
             );
         }
     }

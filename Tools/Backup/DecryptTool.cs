@@ -47,7 +47,7 @@ internal static class DecryptTool
                 }
                 catch (Exception e) when (e is InvalidDataException or IOException or UnauthorizedAccessException)
                 {
-                    throw new ToolException($"{path} cannot be decrypted: {e.Message} Nothing was written.", ExitCode.Failure);
+                    throw new ToolException($"{path} cannot be decrypted: {e.Message} Nothing was written.");
                 }
 
                 parsed.InvocationConfiguration.Output.WriteLine($"Saved {Path.GetFullPath(plain)}.");

@@ -69,8 +69,7 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive,
             {
                 throw new ToolException(
                     $"The backup is damaged: {problem}. It was deleted. Get it from another node (--url), and check "
-                        + "this node with 'distdb verify'.",
-                    ExitCode.Failure
+                        + "this node with 'distdb verify'."
                 );
             }
 
@@ -124,7 +123,7 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive,
             catch (IOException e)
             {
                 // A local error, not the node's.
-                throw new ToolException($"The backup cannot be written: {e.Message}", ExitCode.Failure);
+                throw new ToolException($"The backup cannot be written: {e.Message}");
             }
 
             bytes += count;
@@ -180,7 +179,7 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive,
     }
 
     private static ToolException NotSaved(IOException e) =>
-        new($"The backup was not saved: {e.Message} Check the disk, or save the backup to another disk.", ExitCode.Failure);
+        new($"The backup was not saved: {e.Message} Check the disk, or save the backup to another disk.");
 
     /// <summary>Writes and syncs the encrypted file, and returns its size.</summary>
     private static async Task<long> EncryptAsync(string plain, string path, BackupKeys keys, CancellationToken cancellation)

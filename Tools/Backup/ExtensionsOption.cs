@@ -1,6 +1,5 @@
 using System.CommandLine;
 using DistDb.Node.Engine;
-using DistDb.Node.Machine.Settings;
 
 namespace DistDb.Tools.Backup;
 
@@ -16,15 +15,6 @@ internal sealed class ExtensionsOption : Option<string?>
     }
 
     /// <exception cref="ToolException">The extensions cannot be loaded.</exception>
-    public SqliteExtensions Read(ParseResult parsed)
-    {
-        try
-        {
-            return parsed.GetValue(this) is { } folder ? SqliteExtensions.Read(folder) : SqliteExtensions.None;
-        }
-        catch (SettingsException e)
-        {
-            throw new ToolException(e.Message, ExitCode.WrongUsage);
-        }
-    }
+    public SqliteExtensions Read(ParseResult parsed) =>
+        parsed.GetValue(this) is { } folder ? SqliteExtensions.Read(folder) : SqliteExtensions.None;
 }

@@ -39,7 +39,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
             : null;
         return obstacle is null
             ? await MoveAsync(target, new(MoveRequest.Freeze, OtherCluster: there.Cluster, Address: address), cancellation)
-            : throw new ToolException($"{obstacle}. Nothing was moved.", ExitCode.Failure);
+            : throw new ToolException($"{obstacle}. Nothing was moved.");
     }
 
     /// <summary>Undoes an interrupted move, or completes it if it is committed.</summary>
@@ -68,7 +68,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
             : null;
         if (obstacle is not null)
         {
-            throw new ToolException($"{obstacle}. Nothing was changed.", ExitCode.Failure);
+            throw new ToolException($"{obstacle}. Nothing was changed.");
         }
 
         await source.TryStepAsync(MoveRequest.TakeBack, here.Id, cancellation);
@@ -76,8 +76,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
             ? taken
             : throw new ToolException(
                 $"The database \"{Name}\" was not taken back: another run has changed its move, or the upgrade of this cluster is not "
-                    + "complete. See distdb doctor.",
-                ExitCode.Failure
+                    + "complete. See distdb doctor."
             );
     }
 
@@ -129,10 +128,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
                 return await target.UploadAsync(file, sent => progress((file.Length + sent) / 2, file.Length), cancellation);
             });
             await source.StepAsync(new(MoveRequest.Commit, id, Tokens: arrival.Tokens), cancellation);
-            foreach (var warning in arrival.Warnings)
-            {
-                notes.WriteLine($"Warning: {ToolConsole.Printable(warning)}");
-            }
+            ToolConsole.Warn(notes, arrival.Warnings);
         }
         catch (Exception e) when (e is NodeFailure or ToolException or OperationCanceledException)
         {
@@ -168,7 +164,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
             var (here, _) = await SettleAsync(target, CancellationToken.None);
             return here.State == MoveAnswer.Moved && here.OtherCluster == freeze.OtherCluster
                 ? here
-                : throw new ToolException(reason + Describe(here), ExitCode.Failure);
+                : throw new ToolException(reason + Describe(here));
         }
         catch (NodeFailure e)
         {
@@ -176,8 +172,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
                 isUndone
                     ? $"{reason}The move of \"{Name}\" was undone. The target may still have a copy, which the next run removes."
                     : $"{reason}{ApiAdvice.ForTools(e).TrimEnd('.')}. The move of \"{Name}\" is unfinished, and its clients may have "
-                        + "to wait; run the command again.",
-                ExitCode.Failure
+                        + "to wait; run the command again."
             );
         }
     }
@@ -210,8 +205,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
                     (true, false) => " If the target was lost or started empty, no cluster serves the database; use --take-back.",
                     (true, true) => " That cluster has a database of this name; if it is the recovered target, see docs/tenants.md.",
                     _ => "",
-                },
-            ExitCode.Failure
+                }
         );
 
     /// <summary>Says what has become of a database that this run has not moved.</summary>
@@ -278,8 +272,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
             throw new ToolException(
                 $"The move of \"{Name}\" is committed, but the target no longer has the database. The source keeps its file, which "
                     + $"'distdb backup' of all databases contains. To serve it here again, use --take-back. To delete it, send the "
-                    + $"step \"delete\" with the id {id} to POST /moves/{Name}.",
-                ExitCode.Failure
+                    + $"step \"delete\" with the id {id} to POST /moves/{Name}."
             );
         }
 
@@ -301,7 +294,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new ToolException($"A temporary file cannot be created: {e.Message} Nothing was moved.", ExitCode.Failure);
+            throw new ToolException($"A temporary file cannot be created: {e.Message} Nothing was moved.");
         }
     }
 }

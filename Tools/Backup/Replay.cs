@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Globalization;
 using DistDb.Node.Backups;
 using DistDb.Node.Backups.Archive;
 using DistDb.Node.Backups.Encryption;
@@ -85,7 +84,7 @@ internal sealed class Replay(
         }
         catch (Exception e) when (e is PointInTimeException or IOException or InvalidDataException or StorageFailedException)
         {
-            throw new ToolException($"{e.Message.TrimEnd('.')}. Nothing was restored.", ExitCode.Failure);
+            throw new ToolException($"{e.Message.TrimEnd('.')}. Nothing was restored.");
         }
 
         var results = report.Results;
@@ -101,10 +100,7 @@ internal sealed class Replay(
             );
         }
 
-        foreach (var warning in report.Warnings)
-        {
-            console.Error.WriteLine($"Warning: {ToolConsole.Printable(warning)}");
-        }
+        ToolConsole.Warn(console.Error, report.Warnings);
 
         if (target.IsLast && end is not null && results is [var first, ..] && first.DescribeMissingWrites(end) is { } missing)
         {

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using DistDb.Node.Backups.Archive;
 using DistDb.Node.Backups.Encryption;
-using DistDb.Node.Machine.Settings;
 
 namespace DistDb.Tools.Backup;
 
@@ -60,13 +59,6 @@ internal sealed class ReplayOptions
             );
         }
 
-        try
-        {
-            return new(PointInTimeTarget.Parse(at), archives, _extensions.Read(parsed), keys, parsed.InvocationConfiguration);
-        }
-        catch (SettingsException e)
-        {
-            throw new ToolException(e.Message, ExitCode.WrongUsage);
-        }
+        return new(PointInTimeTarget.Parse(at), archives, _extensions.Read(parsed), keys, parsed.InvocationConfiguration);
     }
 }

@@ -46,7 +46,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
     public async Task RunAsync(string from, string? source, string? target, CancellationToken cancellation)
     {
         var (backup, path) = await FetchAsync(from, cancellation);
-        await WarnAboutTimelinesAsync();
+        WarnAboutTimelines();
         try
         {
             path = EncryptedFile.Decrypt(path, _folder.NewPath(), keys, cancellation);
@@ -78,7 +78,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
         if (replay is not null)
         {
             file = await replay.RunAsync(file, _folder.NewPath(), _selector, _end, cancellation);
-            await WarnAboutTimelinesAsync();
+            WarnAboutTimelines();
         }
         else
         {
@@ -93,7 +93,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
     private static ToolException Unusable(BackupSource backup, Exception error)
     {
         var advice = Path.GetExtension(backup.Location) is ".sql" or ".csv" ? " For SQL and CSV files, use 'distdb import'." : "";
-        return new($"{backup.DescribeFailure(error.Message)} Nothing was restored.{advice}", ExitCode.Failure);
+        return new($"{backup.DescribeFailure(error.Message)} Nothing was restored.{advice}");
     }
 
     /// <summary>Sends the extracted databases.</summary>
@@ -117,8 +117,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
         {
             throw new ToolException(
                 $"Restored {count - _failed.Count} of {count} databases. These databases are unchanged: {string.Join(", ", _failed)}. "
-                    + "Fix the problems above, and then restore each of them by name.",
-                ExitCode.Failure
+                    + "Fix the problems above, and then restore each of them by name."
             );
         }
     }
@@ -162,13 +161,9 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
         _selector = new(Timeline, own, replay?.Archives ?? [], keys, _folder.FullName);
     }
 
-    private async Task WarnAboutTimelinesAsync()
+    private void WarnAboutTimelines()
     {
-        foreach (var warning in _selector.Warnings)
-        {
-            await console.Error.WriteLineAsync($"Warning: {ToolConsole.Printable(warning)}");
-        }
-
+        ToolConsole.Warn(console.Error, _selector.Warnings);
         _selector.Warnings.Clear();
     }
 
@@ -270,13 +265,9 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
             var report = replay is null
                 ? extracted.ReportUnchanged()
                 : await replay.RollForwardAsync(extracted, _selector, _end, cancellation);
-            await WarnAboutTimelinesAsync();
+            WarnAboutTimelines();
             _tokens = WithTokens ? TokenFile.Read(_folder.FullName) ?? throw new InvalidDataException("It has no tokens.") : null;
-            foreach (var warning in replay is null ? report.Warnings : [])
-            {
-                console.Error.WriteLine($"Warning: {ToolConsole.Printable(warning)}");
-            }
-
+            ToolConsole.Warn(console.Error, replay is null ? report.Warnings : []);
             foreach (var (database, reason) in report.Failures)
             {
                 await FailAsync(database, reason);

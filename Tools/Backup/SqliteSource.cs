@@ -45,7 +45,7 @@ internal static class SqliteSource
             var advice = e is SqliteException { SqliteErrorCode: SqliteErrors.Busy }
                 ? "; stop the program that uses it, and try again"
                 : "";
-            throw new ToolException($"{path} cannot be read: {e.Message.TrimEnd('.')}. Nothing was changed{advice}.", ExitCode.Failure);
+            throw new ToolException($"{path} cannot be read: {e.Message.TrimEnd('.')}. Nothing was changed{advice}.");
         }
     }
 

@@ -62,10 +62,7 @@ internal sealed class Upload(ConnectionSettings settings, InvocationConfiguratio
                 console.Error.WriteLine($"These tokens are valid again, even if they were revoked: {string.Join(", ", tokens)}.");
             }
 
-            foreach (var warning in answer.Warnings ?? [])
-            {
-                console.Error.WriteLine($"Warning: {ToolConsole.Printable(warning)}");
-            }
+            ToolConsole.Warn(console.Error, answer.Warnings ?? []);
         }
         catch (NodeFailure e) when (e is { Code: DistDbException.Unreachable, MayHaveBeenExecuted: true })
         {

@@ -115,8 +115,7 @@ internal sealed class ClusterConnection : IDisposable
             : throw new ToolException(
                 $"This command needs the node at {node.GetLeftPart(UriPartial.Authority)}, but the cluster was reached over https. "
                     + "Nothing was sent there, because the token and the data would not be encrypted. Use an address that "
-                    + "leads to that node.",
-                ExitCode.Failure
+                    + "leads to that node."
             );
 
     /// <summary>Makes another node the current one.</summary>

@@ -65,8 +65,7 @@ internal sealed class MatchingDatabases
             ? databases
             : throw new ToolException(
                 $"No database matches \"{_pattern}\". Nothing was done; check the pattern and the token's databases, and put the pattern "
-                    + "in quotes, so that your shell does not expand it.",
-                ExitCode.Failure
+                    + "in quotes, so that your shell does not expand it."
             );
 
     /// <summary>Opens a connection. That sends nothing.</summary>

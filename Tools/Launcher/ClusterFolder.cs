@@ -38,7 +38,7 @@ internal sealed class ClusterFolder(string path)
             }
             catch (NodeLockedException)
             {
-                throw new ToolException($"A running node uses {node}; stop it, or use another --data directory.", ExitCode.Failure);
+                throw new ToolException($"A running node uses {node}; stop it, or use another --data directory.");
             }
         }
 

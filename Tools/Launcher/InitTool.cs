@@ -110,7 +110,7 @@ internal static class InitTool
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
         {
-            throw new ToolException($"{e.Message} Correct that, and try again.", ExitCode.Failure);
+            throw new ToolException($"{e.Message} Correct that, and try again.");
         }
     }
 
@@ -174,19 +174,15 @@ internal static class InitTool
     }
 
     /// <exception cref="ToolException">The nodes cannot form a cluster, for example because a host is repeated.</exception>
-    private static List<Uri> Check(List<Uri> nodes)
-    {
-        return nodes.CountBy(node => node).FirstOrDefault(same => same.Value > 1).Key is { } repeated
-                ? throw WrongUsage($"{repeated.Authority} would be the address of two nodes; each node needs its own host or port")
-            : nodes.DistinctBy(node => node.IsLoopback).Count() > 1
-                ? throw WrongUsage(
-                    "Other machines cannot reach a node at a loopback address; use a host name or address that they can reach"
-                )
-            : nodes.Find(node => node.Port < UnprivilegedPortMin) is { } low
-                ? throw WrongUsage($"The service cannot use the port {low.Port}; choose {UnprivilegedPortMin} or higher")
-            : nodes.Count > NodeLocation.NodeCountMax + 1 ? throw WrongUsage($"A cluster has at most {NodeLocation.NodeCountMax + 1} nodes")
-            : nodes;
-    }
+    private static List<Uri> Check(List<Uri> nodes) =>
+        nodes.CountBy(node => node).FirstOrDefault(same => same.Value > 1).Key is { } repeated
+            ? throw WrongUsage($"{repeated.Authority} would be the address of two nodes; each node needs its own host or port")
+        : nodes.DistinctBy(node => node.IsLoopback).Count() > 1
+            ? throw WrongUsage("Other machines cannot reach a node at a loopback address; use a host name or address that they can reach")
+        : nodes.Find(node => node.Port < UnprivilegedPortMin) is { } low
+            ? throw WrongUsage($"The service cannot use the port {low.Port}; choose {UnprivilegedPortMin} or higher")
+        : nodes.Count > NodeLocation.NodeCountMax + 1 ? throw WrongUsage($"A cluster has at most {NodeLocation.NodeCountMax + 1} nodes")
+        : nodes;
 
     private static Uri ReadNode(string host)
     {
@@ -231,10 +227,7 @@ internal static class InitTool
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new ToolException(
-                $"{e.Message} The files are incomplete; delete {folder} if it exists, and try again.",
-                ExitCode.Failure
-            );
+            throw new ToolException($"{e.Message} The files are incomplete; delete {folder} if it exists, and try again.");
         }
     }
 

@@ -55,7 +55,7 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
 
             ClusterBanner.WriteAdvice(output, plan, ShellSyntax.Current);
             await WatchAsync(stop);
-            throw new ToolException("All nodes have exited.", ExitCode.Failure);
+            throw new ToolException("All nodes have exited.");
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
         {
@@ -98,8 +98,7 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
                 throw new ToolException(
                     e.SocketErrorCode == SocketError.AddressAlreadyInUse
                         ? $"The port {port} is in use; stop the program that uses it, or use another --base-port."
-                        : $"The port {port} cannot be used ({e.Message.TrimEnd('.')}); use another --base-port.",
-                    ExitCode.Failure
+                        : $"The port {port} cannot be used ({e.Message.TrimEnd('.')}); use another --base-port."
                 );
             }
         }
@@ -124,8 +123,7 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             throw new ToolException(
-                $"The directory {plan.Folder.Root} cannot be used ({e.Message.TrimEnd('.')}); use another --data directory.",
-                ExitCode.Failure
+                $"The directory {plan.Folder.Root} cannot be used ({e.Message.TrimEnd('.')}); use another --data directory."
             );
         }
     }
@@ -145,8 +143,7 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
         {
             throw new ToolException(
                 $"{cluster}, but <n> is {plan.NodeCount}. Nothing was started. To shrink the cluster, start it with <n> = {last}, and run "
-                    + $"\"distdb members remove {last}\". {Fresh}",
-                ExitCode.Failure
+                    + $"\"distdb members remove {last}\". {Fresh}"
             );
         }
 
@@ -155,8 +152,7 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
         {
             throw new ToolException(
                 $"{cluster}, and {old} belongs to a node that was removed. Nothing was started. To add that node again, delete its "
-                    + $"directory. {Fresh}",
-                ExitCode.Failure
+                    + $"directory. {Fresh}"
             );
         }
     }
@@ -255,7 +251,7 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
             error.WriteLine($"  {line}");
         }
 
-        return new(failure, ExitCode.Failure);
+        return new(failure);
     }
 
     private async Task<int> RunCommandAsync(CancellationToken stop)

@@ -99,8 +99,7 @@ internal static class MigrateTool
                 catch (OperationCanceledException) when (cancellation.IsCancellationRequested && mode == MigrationMode.Apply)
                 {
                     throw new ToolException(
-                        "Interrupted. Each file was applied completely or not at all. Run the command again to continue.",
-                        ExitCode.Failure
+                        "Interrupted. Each file was applied completely or not at all. Run the command again to continue."
                     );
                 }
 

@@ -124,5 +124,5 @@ internal sealed class MigrationFile
     }
 
     private ToolException Refuse(int line, string reason) =>
-        new(FormattableString.Invariant($"{Record.Name}:{line}: {reason} Nothing was changed."), ExitCode.Failure);
+        new(FormattableString.Invariant($"{Record.Name}:{line}: {reason} Nothing was changed."));
 }

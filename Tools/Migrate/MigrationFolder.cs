@@ -160,5 +160,5 @@ internal sealed class MigrationFolder
         }
     }
 
-    private static ToolException Refuse(string reason) => new($"{reason} Nothing was changed.", ExitCode.Failure);
+    private static ToolException Refuse(string reason) => new($"{reason} Nothing was changed.");
 }

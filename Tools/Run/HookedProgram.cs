@@ -49,8 +49,7 @@ internal static class HookedProgram
                     await exit;
                     throw new ToolException(
                         $"{found} The program was stopped after {grace.TotalSeconds} s, and its writes are only in its local files. If it "
-                            + "just needs longer to open its database, raise --grace.",
-                        ExitCode.Failure
+                            + "just needs longer to open its database, raise --grace."
                     );
                 }
             }

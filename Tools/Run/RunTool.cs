@@ -110,7 +110,7 @@ internal sealed class RunTool
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or Win32Exception)
         {
-            throw new ToolException($"Nothing was started: {e.Message}", ExitCode.Failure);
+            throw new ToolException($"Nothing was started: {e.Message}");
         }
     }
 

@@ -51,15 +51,15 @@ internal sealed class ShellRunner
             }
 
             _session.Output.Close();
-            return _session.Unfinished is { } unfinished ? throw new ToolException(unfinished, ExitCode.Failure) : ExitCode.Success;
+            return _session.Unfinished is { } unfinished ? throw new ToolException(unfinished) : ExitCode.Success;
         }
         catch (ShellException e)
         {
-            throw new ToolException(e.Message, ExitCode.Failure);
+            throw new ToolException(e.Message);
         }
         catch (OperationCanceledException) when (interrupt.IsCancellationRequested)
         {
-            throw new ToolException("Interrupted. If the last statement was a write, it may still have been executed.", ExitCode.Failure);
+            throw new ToolException("Interrupted. If the last statement was a write, it may still have been executed.");
         }
         finally
         {

@@ -144,8 +144,7 @@ internal static class ShowAllTool
         if (count is { } expected && cluster.Nodes.Count != expected)
         {
             throw new ToolException(
-                $"The cluster has {cluster.Nodes.Count} databases, including the master's, not {expected}; omit the count to compare all.",
-                ExitCode.Failure
+                $"The cluster has {cluster.Nodes.Count} databases, including the master's, not {expected}; omit the count to compare all."
             );
         }
 
