@@ -19,8 +19,6 @@ internal sealed partial class BackupMaker(
     ILogger logger
 )
 {
-    private readonly ILogger _logger = logger;
-
     /// <summary>Deletes a timeline's archived log before an entry; null to keep it.</summary>
     public Func<Guid, long, CancellationToken, Task>? PruneArchive { get; init; }
 

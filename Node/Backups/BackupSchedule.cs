@@ -35,7 +35,6 @@ internal sealed partial class BackupSchedule(
     private static readonly TimeSpan _readyPollInterval = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan _retryIntervalMax = TimeSpan.FromMinutes(5);
 
-    private readonly ILogger _logger = logger;
     private long _nextAtMs;
 
     /// <summary>Whether the cluster waits for its first data, without which no backup is made.</summary>

@@ -18,7 +18,6 @@ internal sealed record BootstrapCommand(Guid ClusterId, string? Sqlite) : LogCom
     /// <summary>The cluster's first <see cref="ProtocolVersion"/>. A recovered cluster keeps its own if that is newer.</summary>
     public int Protocol { get; init; } = ProtocolVersion.Oldest;
 
-    /// <inheritdoc/>
     /// <remarks>A recovery by 0.5.0 stores no version, because the cluster keeps the one that it has.</remarks>
     public override bool IsSupported => Protocol >= ProtocolVersion.Oldest || Sqlite is null;
 }
@@ -70,7 +69,6 @@ internal sealed record WriteBatch(long TimeMs, ulong Seed, IReadOnlyList<LoggedW
     /// </summary>
     public int Protocol { get; init; } = ProtocolVersion.Oldest;
 
-    /// <inheritdoc/>
     /// <remarks>
     /// These operations have the same effect in all versions. Even in a new cluster, 0.5.0 stores no version for the promotion after a
     /// recovery, or for the database that marks a restore. The change to its protocol is the last entry that has the previous one.

@@ -4,24 +4,17 @@ namespace DistDb.Node.Engine;
 /// Reads a table with any number of result columns. SQLite has the same column limit for results and tables, so a query that adds the rowid
 /// or key can exceed it. The columns are then spread over several statements that scan the table in lockstep.
 /// </summary>
-internal sealed class WideQuery : IDisposable
+/// <param name="connection">Must be in a transaction if there may be other writers.</param>
+/// <param name="source">The rest of the query, from <c>FROM</c> on; its order must not depend on the columns.</param>
+internal sealed class WideQuery(Connection connection, IReadOnlyList<string> columns, string source) : IDisposable
 {
-    private readonly InternalStatement[] _parts;
-    private readonly int _partColumnCount;
+    private readonly InternalStatement[] _parts =
+    [
+        .. columns.Chunk(connection.ColumnCountMax).Select(part => connection.CreateInternal($"SELECT {string.Join(", ", part)} {source}")),
+    ];
+    private readonly int _partColumnCount = connection.ColumnCountMax;
 
-    /// <param name="connection">Must be in a transaction if there may be other writers.</param>
-    /// <param name="source">The rest of the query, from <c>FROM</c> on; its order must not depend on the columns.</param>
-    public WideQuery(Connection connection, IReadOnlyList<string> columns, string source)
-    {
-        ColumnCount = columns.Count;
-        _partColumnCount = connection.ColumnCountMax;
-        _parts =
-        [
-            .. columns.Chunk(_partColumnCount).Select(part => connection.CreateInternal($"SELECT {string.Join(", ", part)} {source}")),
-        ];
-    }
-
-    public int ColumnCount { get; }
+    public int ColumnCount { get; } = columns.Count;
 
     /// <summary>Moves to the next row.</summary>
     /// <returns>False if there are no more rows.</returns>

@@ -12,7 +12,6 @@ internal sealed partial class ClusterSecretStore(IReadOnlyList<byte[]> initial, 
 {
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(1);
 
-    private readonly ILogger _logger = logger;
     private volatile IReadOnlyList<byte[]> _current = initial;
     private string? _seen;
     private string? _reportedFault;

@@ -11,12 +11,14 @@ namespace DistDb.Node.Transport;
 /// message. It never waits: if the socket does not accept everything at once, the thread pool sends the rest, and the messages that were
 /// added in the meantime. The pool also sends clients' writes that follow others, so that they share frames. Thread safe.
 /// </summary>
-internal sealed class OutgoingConnection : IDisposable
+/// <param name="connection">Closed by <see cref="Dispose"/>.</param>
+internal sealed class OutgoingConnection(PeerConnection connection, PeerTransportOptions options) : IDisposable
 {
-    private readonly PeerConnection _connection;
-    private readonly NodeRuntime _runtime;
-    private readonly int _frameBytesTarget;
-    private readonly Channel<PeerMessage> _queue;
+    private readonly NodeRuntime _runtime = options.Runtime;
+    private readonly int _frameBytesTarget = options.FrameBytesTarget;
+    private readonly Channel<PeerMessage> _queue = Channel.CreateBounded<PeerMessage>(
+        new BoundedChannelOptions(options.OutboundMessagesMax) { FullMode = BoundedChannelFullMode.DropWrite }
+    );
 
     // Held while messages are being sent. Never disposed, because messages may be added at any time.
     private readonly SemaphoreSlim _sendLock = new(1);
@@ -24,21 +26,11 @@ internal sealed class OutgoingConnection : IDisposable
     private ExceptionDispatchInfo? _failure;
     private bool _isScheduled;
 
-    /// <param name="connection">Closed by <see cref="Dispose"/>.</param>
-    public OutgoingConnection(PeerConnection connection, PeerTransportOptions options)
-    {
-        (_connection, _runtime) = (connection, options.Runtime);
-        _frameBytesTarget = options.FrameBytesTarget;
-        _queue = Channel.CreateBounded<PeerMessage>(
-            new BoundedChannelOptions(options.OutboundMessagesMax) { FullMode = BoundedChannelFullMode.DropWrite }
-        );
-    }
-
     /// <summary>The cluster secret that both nodes proved in the handshake.</summary>
-    public byte[] Secret => _connection.Secret;
+    public byte[] Secret => connection.Secret;
 
     /// <summary>The identity that the other node reported in the handshake.</summary>
-    public PeerIdentity Peer => _connection.Peer;
+    public PeerIdentity Peer => connection.Peer;
 
     /// <summary>Sends a message, or adds it to the queue if others are being sent. Drops it if the queue is full.</summary>
     public void Send(PeerMessage message)
@@ -60,7 +52,7 @@ internal sealed class OutgoingConnection : IDisposable
     {
         try
         {
-            _ = await _connection.ReadAsync(new byte[1], cancellationToken);
+            _ = await connection.ReadAsync(new byte[1], cancellationToken);
         }
         catch (Exception e) when (e is IOException or OperationCanceledException or ObjectDisposedException)
         {
@@ -80,7 +72,7 @@ internal sealed class OutgoingConnection : IDisposable
         await _sendLock.WaitAsync(cancellationToken);
         try
         {
-            await _connection.ShutdownAsync(cancellationToken);
+            await connection.ShutdownAsync(cancellationToken);
         }
         finally
         {
@@ -91,9 +83,9 @@ internal sealed class OutgoingConnection : IDisposable
     public void Dispose()
     {
         // Also ends a send that is in progress.
-        _connection.Close();
+        connection.Close();
         _sendLock.Wait();
-        _connection.Dispose();
+        connection.Dispose();
     }
 
     private void SendScheduled()
@@ -112,7 +104,7 @@ internal sealed class OutgoingConnection : IDisposable
                 while (_queue.Reader.TryRead(out var message))
                 {
                     FillFrame(message);
-                    await _connection.SendAsync(_frame);
+                    await connection.SendAsync(_frame);
                     _frame = _frame.Capacity > PeerFrames.KeptBytesMax ? new() : _frame;
                 }
             }
@@ -120,7 +112,7 @@ internal sealed class OutgoingConnection : IDisposable
             {
                 // Closing the connection ends WaitForCloseAsync, which reports errors in the program.
                 _failure = e is IOException or ObjectDisposedException ? null : ExceptionDispatchInfo.Capture(e);
-                _connection.Close();
+                connection.Close();
                 return;
             }
             finally

@@ -12,7 +12,15 @@ namespace DistDb.Node.Transport;
 /// node responds over its own connection. Without a connection, queued messages are dropped, because they would be outdated later.
 /// Bulky messages use a second connection (<see cref="BulkLink"/>).
 /// </summary>
-internal sealed partial class PeerLink
+/// <param name="peer">The expected node; null for a host, where any member may run.</param>
+/// <param name="directory">Checks the identity of the other node, and receives the events of this connection.</param>
+internal sealed partial class PeerLink(
+    NodeId? peer,
+    HostAddress address,
+    PeerTransportOptions options,
+    PeerDirectory directory,
+    ILogger logger
+)
 {
     // Silence is measured in ticks of this process. If this process itself was paused, it first receives the messages that arrived in the
     // meantime.
@@ -20,9 +28,7 @@ internal sealed partial class PeerLink
 
     private const string ClosedInHandshake = "the peer closed the link during the handshake";
 
-    private readonly PeerTransportOptions _options;
-    private readonly PeerDirectory _directory;
-    private readonly ILogger _logger;
+    private readonly PeerTransportOptions _options = options;
     private readonly TaskCompletionSource _ending = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Channel<bool> _knocks = Channel.CreateBounded<bool>(
         new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite }
@@ -36,22 +42,11 @@ internal sealed partial class PeerLink
     // The address has the scheme http, but the node there uses TLS now. The opposite is never accepted: https always requires TLS.
     private bool _hasTlsAfterAll;
 
-    /// <param name="peer">The expected node; null for a host, where any member may run.</param>
-    /// <param name="directory">Checks the identity of the other node, and receives the events of this connection.</param>
-    public PeerLink(NodeId? peer, HostAddress address, PeerTransportOptions options, PeerDirectory directory, ILogger logger)
-    {
-        Peer = peer;
-        Address = address;
-        _options = options;
-        _directory = directory;
-        _logger = logger;
-    }
-
     /// <summary>The expected node; null for a host.</summary>
-    public NodeId? Peer { get; }
+    public NodeId? Peer { get; } = peer;
 
     /// <summary>Where to connect.</summary>
-    public HostAddress Address { get; }
+    public HostAddress Address { get; } = address;
 
     /// <summary>Whether any node may run at the address.</summary>
     public bool IsToHost => Peer is null;
@@ -151,7 +146,7 @@ internal sealed partial class PeerLink
                 _bulk = null;
                 if (IsToHost)
                 {
-                    _directory.Lose(this);
+                    directory.Lose(this);
                 }
             }
 
@@ -195,13 +190,13 @@ internal sealed partial class PeerLink
     /// <summary>Checks the other node's identity. Returns this node's; null if the connection is not needed.</summary>
     private PeerIdentity? Meet(PeerIdentity peer)
     {
-        var self = _directory.Self();
-        return _directory.Meet(self, this, peer) ? self : null;
+        var self = directory.Self();
+        return directory.Meet(self, this, peer) ? self : null;
     }
 
     /// <summary>Opens a bulk connection to the process that the first connection has reached.</summary>
     private async Task<PeerConnection> ConnectBulkAsync(PeerIdentity reached, CancellationToken cancellationToken) =>
-        await ConnectAsync(peer => peer.IsSameProcess(reached) ? _directory.Self() with { IsBulk = true } : null, cancellationToken)
+        await ConnectAsync(peer => peer.IsSameProcess(reached) ? directory.Self() with { IsBulk = true } : null, cancellationToken)
         ?? throw new PeerRefusedException("another process responded");
 
     /// <summary>Connects to the other node and authenticates; null if the connection is not needed.</summary>
@@ -288,7 +283,7 @@ internal sealed partial class PeerLink
         await ExchangeAsync(handshake.CreateHello(), OtherVersion);
         await ExchangeAsync(handshake.CreateResponse(buffer.Written), PeerHandshake.OtherSecret);
         var reached = handshake.ReadIntroduction(buffer.Written);
-        if (_directory.FindClaim(this, reached) is { } claim)
+        if (directory.FindClaim(this, reached) is { } claim)
         {
             // This node refuses it next. But it may not know that it has split the cluster, and has no address of this node.
             await PeerFrames.SendAsync(stream, handshake.Introduce(claim), cancellationToken);
@@ -303,7 +298,7 @@ internal sealed partial class PeerLink
         var verdict = handshake.ReadVerdict(buffer.Written);
         if (verdict.Kind == PeerVerdictKind.Removed)
         {
-            _directory.Expel(verdict.Reason);
+            directory.Expel(verdict.Reason);
         }
 
         return verdict.Kind == PeerVerdictKind.Welcome ? handshake : throw new PeerRefusedException(verdict.Reason);
@@ -334,10 +329,10 @@ internal sealed partial class PeerLink
 
         // Discard a reconnect request from before this connection. It must not shorten the delay after the next failure.
         _ = _knocks.Reader.TryRead(out _);
-        _directory.Reached(this);
+        directory.Reached(this);
         LogConnected(peer, Address);
         var closed = connection.WaitForCloseAsync(over.Token);
-        var silent = WaitForSilenceAsync(_directory.ContactOf(peer), over.Token);
+        var silent = WaitForSilenceAsync(directory.ContactOf(peer), over.Token);
         var outdated = WaitForOtherSecretAsync(connection.Secret, over.Token);
         var sendingBulk = bulk.RunAsync(over.Token);
         try

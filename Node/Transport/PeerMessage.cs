@@ -53,10 +53,8 @@ internal sealed record ForwardedWrite(
     public ForwardedWrite For(int protocol) =>
         protocol >= ProtocolVersion.LocalTimeRefusals ? this : this with { Command = Command with { RefusesLocalTime = false } };
 
-    /// <inheritdoc/>
     public override bool IsBulky => WriteSize.Of(Command) > BulkyBytes;
 
-    /// <inheritdoc/>
     public override object GetTransferKey() => (nameof(ForwardedWrite), Term, Command.Id);
 }
 
@@ -69,10 +67,8 @@ internal sealed record WriteRefused(WriteId Id, Term Term, Failure Failure) : Pe
 /// <param name="Results">The results of the earlier write.</param>
 internal sealed record WriteDuplicate(WriteId Id, Term Term, LogIndex Index, IReadOnlyList<StatementResult> Results) : PeerMessage
 {
-    /// <inheritdoc/>
     public override bool IsBulky => Results.Sum(WriteSize.Of) > BulkyBytes;
 
-    /// <inheritdoc/>
     public override object GetTransferKey() => (nameof(WriteDuplicate), Term, Id);
 }
 
@@ -150,10 +146,8 @@ internal sealed record SnapshotOffer(ulong Id, string Database, LogIndex Index, 
     /// <summary>The size of the file and the entries.</summary>
     public long TotalBytes => ByteCount + EntryBytes;
 
-    /// <inheritdoc/>
     public override bool IsBulky => Positions.Count > 0;
 
-    /// <inheritdoc/>
     public override object GetTransferKey() => (nameof(SnapshotOffer), Id);
 }
 
@@ -179,10 +173,8 @@ internal sealed record SnapshotChunk(ulong Id, long Number, ReadOnlyMemory<byte>
 
     public bool IsLast => !Sha256.IsEmpty;
 
-    /// <inheritdoc/>
     public override bool IsBulky => true;
 
-    /// <inheritdoc/>
     public override object GetTransferKey() => (nameof(SnapshotChunk), Id, Number);
 }
 

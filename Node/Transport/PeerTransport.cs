@@ -13,26 +13,16 @@ namespace DistDb.Node.Transport;
 /// <para>Each incoming connection has a dedicated thread with blocking reads. A message then wakes only one thread, whereas an asynchronous
 /// read would wake two.</para>
 /// </summary>
-internal sealed partial class PeerTransport : BackgroundService, IPeerTransport
+/// <param name="options">The secret, limits and timeouts.</param>
+internal sealed partial class PeerTransport(PeerTransportOptions options, ILogger<PeerTransport> logger) : BackgroundService, IPeerTransport
 {
     // Far below the time after which the sender replaces a bulk connection, but not a packet for each one received.
     private const long PartReceiptIntervalMs = 100;
 
-    private readonly ILogger _logger;
-    private readonly PeerTransportOptions _options;
-    private readonly PeerDirectory _directory;
-    private readonly HandshakeLimiter _handshakes;
+    private readonly PeerDirectory _directory = new(options, logger);
+    private readonly HandshakeLimiter _handshakes = new(options.HandshakesMax);
     private readonly CancellationTokenSource _stopping = new();
     private Action<NodeId, PeerMessage>? _receive;
-
-    /// <param name="options">The secret, limits and timeouts.</param>
-    public PeerTransport(PeerTransportOptions options, ILogger<PeerTransport> logger)
-    {
-        _options = options;
-        _logger = logger;
-        _directory = new(options, logger);
-        _handshakes = new(options.HandshakesMax);
-    }
 
     public IReadOnlyCollection<NodeId> NonMembers => _directory.NonMembers;
 
@@ -70,7 +60,7 @@ internal sealed partial class PeerTransport : BackgroundService, IPeerTransport
     /// <summary>Serves a connection from another node on a new thread until it is closed.</summary>
     /// <param name="socket">The connection. It must not have been used asynchronously, because then reads would use the thread
     /// pool.</param>
-    public void Accept(Socket socket) => _ = _options.Runtime.StartThread("distdb peer", () => Serve(socket));
+    public void Accept(Socket socket) => _ = options.Runtime.StartThread("distdb peer", () => Serve(socket));
 
     /// <summary>
     /// Closes all incoming connections and accepts no more. The outgoing ones are closed when this service stops.
@@ -92,7 +82,7 @@ internal sealed partial class PeerTransport : BackgroundService, IPeerTransport
                 new ParallelOptions { MaxDegreeOfParallelism = int.MaxValue, CancellationToken = stoppingToken },
                 async (link, cancellationToken) => await link.RunAsync(cancellationToken)
             );
-            await foreach (var ended in Task.WhenEach(links, new PeerDiscovery(_options, _directory, _logger).RunAsync(stoppingToken)))
+            await foreach (var ended in Task.WhenEach(links, new PeerDiscovery(options, _directory, logger).RunAsync(stoppingToken)))
             {
                 // A failure stops the node immediately. A normal stop waits until the links are closed.
                 await (ended.IsCanceled ? links : ended);
@@ -115,7 +105,7 @@ internal sealed partial class PeerTransport : BackgroundService, IPeerTransport
             using var closing = lifetime.Token.UnsafeRegister(s => ((Socket)s!).Dispose(), socket);
             TcpOptions.ConfigureLink(socket);
             using var plain = new NetworkStream(socket, ownsSocket: true);
-            var tls = _options.GetServerTlsOptions();
+            var tls = options.GetServerTlsOptions();
             if (!AgreeOnTls(plain, tls is not null))
             {
                 return;
@@ -153,13 +143,13 @@ internal sealed partial class PeerTransport : BackgroundService, IPeerTransport
     /// <summary>The acceptor's part of the handshake, up to the dialer's introduction; null if the dialer disconnected.</summary>
     private PeerHandshake? Authenticate(Stream stream, SslServerAuthenticationOptions? tls, string remote, CancellationTokenSource lifetime)
     {
-        using var timeout = new CancellationTokenSource(_options.ConnectTimeout);
+        using var timeout = new CancellationTokenSource(options.ConnectTimeout);
         using var closing = timeout.Token.UnsafeRegister(l => ((CancellationTokenSource)l!).Cancel(), lifetime);
         if (_handshakes.Enter(timeout))
         {
             _directory.ReportRefusal(
                 remote,
-                $"more than {_options.HandshakesMax} connections are waiting for their handshake, and this was the oldest"
+                $"more than {options.HandshakesMax} connections are waiting for their handshake, and this was the oldest"
             );
         }
 
@@ -170,7 +160,7 @@ internal sealed partial class PeerTransport : BackgroundService, IPeerTransport
                 ((SslStream)stream).AuthenticateAsServer(tls);
             }
 
-            var handshake = new PeerHandshake(_options.GetSecrets());
+            var handshake = new PeerHandshake(options.GetSecrets());
             using var buffer = new FrameBuffer();
             if (!PeerFrames.Receive(stream, buffer, PeerFrames.HandshakeBytesMax))
             {
@@ -236,7 +226,7 @@ internal sealed partial class PeerTransport : BackgroundService, IPeerTransport
 
             while (PeerFrames.Receive(buffered, buffer, PeerFrames.FrameBytesMax, ReceivePart))
             {
-                handshake.RequireSecretIn(_options.GetSecrets());
+                handshake.RequireSecretIn(options.GetSecrets());
                 var payload = authenticator.Open(buffer.Written);
                 if (isBulk)
                 {
@@ -247,7 +237,7 @@ internal sealed partial class PeerTransport : BackgroundService, IPeerTransport
                     contact.Receive();
                 }
 
-                foreach (var message in PeerMessageCodec.ReadAll(payload, link.Peer, _options.Self))
+                foreach (var message in PeerMessageCodec.ReadAll(payload, link.Peer, options.Self))
                 {
                     _receive?.Invoke(link.Peer, message);
                 }

@@ -10,21 +10,13 @@ namespace DistDb.Tools.Client;
 /// The databases whose names match the option <c>--databases</c>. Their connections share one WebSocket to each node. All members but
 /// <see cref="ListAsync"/> and <see cref="RequireAsync"/> are thread-safe.
 /// </summary>
-internal sealed class MatchingDatabases
+/// <param name="pattern">A name, in which <c>*</c> stands for any characters, and <c>?</c> for one.</param>
+/// <param name="timeout">The time limit of statements and transactions.</param>
+/// <param name="retryTime">How long a request is repeated while no node accepts it.</param>
+internal sealed class MatchingDatabases(ClusterConnection cluster, string pattern, TimeSpan timeout, TimeSpan retryTime)
 {
-    private readonly ClusterConnection _cluster;
-    private readonly Data.Cluster _provider;
-    private readonly string _pattern;
-    private readonly TimeSpan _timeout;
-
-    /// <param name="pattern">A name, in which <c>*</c> stands for any characters, and <c>?</c> for one.</param>
-    /// <param name="timeout">The time limit of statements and transactions.</param>
-    /// <param name="retryTime">How long a request is repeated while no node accepts it.</param>
-    public MatchingDatabases(ClusterConnection cluster, string pattern, TimeSpan timeout, TimeSpan retryTime)
-    {
-        (_cluster, _pattern, _timeout) = (cluster, pattern, timeout);
-        _provider = cluster.CreateProviderCluster(retryTime);
-    }
+    private readonly Data.Cluster _provider = cluster.CreateProviderCluster(retryTime);
+    private readonly string _pattern = pattern;
 
     /// <summary>The consistency of the listing, and of the reads of all connections.</summary>
     public required DistDbConsistency Consistency { get; init; }
@@ -49,8 +41,8 @@ internal sealed class MatchingDatabases
     /// <exception cref="NodeFailure">The request failed.</exception>
     public async Task<List<DatabaseAnswer>> ListAsync(CancellationToken cancellation)
     {
-        var catalog = await _cluster.SendAsync(
-            node => _cluster.Client.GetCatalogAsync(node, _pattern, hasDetails: false, Consistency, cancellation),
+        var catalog = await cluster.SendAsync(
+            node => cluster.Client.GetCatalogAsync(node, _pattern, hasDetails: false, Consistency, cancellation),
             cancellation,
             _provider.RetryTimeMax
         );
@@ -71,7 +63,7 @@ internal sealed class MatchingDatabases
     /// <summary>Opens a connection. That sends nothing.</summary>
     public DistDbConnection Open(string database)
     {
-        var connection = ToolSql.Open(_provider, database, _timeout);
+        var connection = ToolSql.Open(_provider, database, timeout);
         connection.Consistency = Consistency;
         return connection;
     }
@@ -83,6 +75,6 @@ internal sealed class MatchingDatabases
         // A token for some databases loses the dropped one, and the node then does not reveal whether it exists.
         || (
             failure is { Code: ErrorCodes.Forbidden, Server: { } node }
-            && await _cluster.Client.GetDatabasesAsync(node, database, hasDetails: false, Consistency, cancellation) is []
+            && await cluster.Client.GetDatabasesAsync(node, database, hasDetails: false, Consistency, cancellation) is []
         );
 }

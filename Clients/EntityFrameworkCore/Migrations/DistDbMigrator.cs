@@ -14,64 +14,56 @@ namespace DistDb.EntityFrameworkCore.Migrations;
 /// EF's migrator with transactions that begin at the master. If the database is up to date, the master is not needed, so applications that
 /// migrate when they start can also start while it is down.
 /// </summary>
-internal sealed class DistDbMigrator : Migrator
+internal sealed class DistDbMigrator(
+    IMigrationsAssembly assembly,
+    IHistoryRepository history,
+    IDatabaseCreator creator,
+    IMigrationsSqlGenerator generator,
+    IRawSqlCommandBuilder commands,
+    IMigrationCommandExecutor executor,
+    DistDbRelationalConnection connection,
+    ISqlGenerationHelper sql,
+    ICurrentDbContext context,
+    IModelRuntimeInitializer initializer,
+    IDiagnosticsLogger<DbLoggerCategory.Migrations> logger,
+    IRelationalCommandDiagnosticsLogger commandLogger,
+    IDatabaseProvider provider,
+    IMigrationsModelDiffer differ,
+    IDesignTimeModel model,
+    IDbContextOptions options,
+    IExecutionStrategy strategy
+)
+    : Migrator(
+        assembly,
+        history,
+        creator,
+        generator,
+        commands,
+        executor,
+        connection,
+        sql,
+        context,
+        initializer,
+        logger,
+        commandLogger,
+        provider,
+        differ,
+        model,
+        options,
+        strategy
+    )
 {
-    private readonly IMigrationsAssembly _assembly;
-    private readonly IHistoryRepository _history;
-    private readonly DistDbMigrationsSqlGenerator? _generator;
-    private readonly DistDbRelationalConnection _connection;
-    private readonly IDiagnosticsLogger<DbLoggerCategory.Migrations> _logger;
-    private readonly bool _seeds;
-    private readonly string _provider;
+    private readonly IMigrationsAssembly _assembly = assembly;
+    private readonly IHistoryRepository _history = history;
+    private readonly DistDbMigrationsSqlGenerator? _generator = generator as DistDbMigrationsSqlGenerator;
+    private readonly DistDbRelationalConnection _connection = connection;
+    private readonly IDiagnosticsLogger<DbLoggerCategory.Migrations> _logger = logger;
+    private readonly bool _seeds = options.FindExtension<CoreOptionsExtension>() is not (null or { Seeder: null, AsyncSeeder: null });
+    private readonly string _provider = provider.Name;
     private readonly Dictionary<string, IReadOnlyList<MigrationOperation>> _operations = [];
 
     /// <summary>The commands of the next migration; see <see cref="Prepare"/>.</summary>
     private (string Id, IReadOnlyList<MigrationCommand> Commands)? _prepared;
-
-    public DistDbMigrator(
-        IMigrationsAssembly assembly,
-        IHistoryRepository history,
-        IDatabaseCreator creator,
-        IMigrationsSqlGenerator generator,
-        IRawSqlCommandBuilder commands,
-        IMigrationCommandExecutor executor,
-        DistDbRelationalConnection connection,
-        ISqlGenerationHelper sql,
-        ICurrentDbContext context,
-        IModelRuntimeInitializer initializer,
-        IDiagnosticsLogger<DbLoggerCategory.Migrations> logger,
-        IRelationalCommandDiagnosticsLogger commandLogger,
-        IDatabaseProvider provider,
-        IMigrationsModelDiffer differ,
-        IDesignTimeModel model,
-        IDbContextOptions options,
-        IExecutionStrategy strategy
-    )
-        : base(
-            assembly,
-            history,
-            creator,
-            generator,
-            commands,
-            executor,
-            connection,
-            sql,
-            context,
-            initializer,
-            logger,
-            commandLogger,
-            provider,
-            differ,
-            model,
-            options,
-            strategy
-        )
-    {
-        (_assembly, _history, _connection, _logger) = (assembly, history, connection, logger);
-        _generator = generator as DistDbMigrationsSqlGenerator;
-        _seeds = options.FindExtension<CoreOptionsExtension>() is not (null or { Seeder: null, AsyncSeeder: null });
-        _provider = provider.Name;
-    }
 
     public override void Migrate(string? targetMigration)
     {

@@ -40,6 +40,5 @@ internal sealed class ArchiveFiles(LogArchiveOptions options) : IDisposable
         }
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _store?.Dispose();
 }

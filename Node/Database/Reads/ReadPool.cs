@@ -13,17 +13,15 @@ namespace DistDb.Node.Database.Reads;
 /// A pool of read-only connections to one database file, so that queries can run concurrently with each other and with the writer. Each
 /// query sees a consistent snapshot of committed data. The pool opens connections on demand, and keeps them for reuse. Thread safe.
 /// </summary>
-internal sealed class ReadPool : IDisposable
+/// <param name="path">A file that a <see cref="Writes.DatabaseWriter"/> has opened before.</param>
+internal sealed class ReadPool(string path, DatabaseOptions options, bool foreignKeys = true) : IDisposable
 {
-    private readonly string _path;
-    private readonly DatabaseOptions _options;
-    private readonly NodeRuntime _runtime;
-    private readonly bool _foreignKeys;
-    private readonly SemaphoreSlim _free;
+    private readonly NodeRuntime _runtime = DiskAccount.RuntimeOf(path);
+    private readonly SemaphoreSlim _free = new(options.ReaderCount);
 
     // Statements that are only compiled have their own connections. Otherwise slow queries would delay writes, which begin here.
-    private readonly SemaphoreSlim _freeToCompile;
-    private readonly SharedLimit _slowReaders;
+    private readonly SemaphoreSlim _freeToCompile = new(options.ReaderCount);
+    private readonly SharedLimit _slowReaders = new(options.ReaderCount / 2);
     private readonly ConcurrentBag<DatabaseReader> _idle = [];
     private readonly Lock _watchLock = new();
     private readonly CancellationTokenSource _dropped = new();
@@ -42,18 +40,6 @@ internal sealed class ReadPool : IDisposable
     private readonly Dictionary<ReadSnapshot, string?> _snapshots = [];
     private bool _isClosed;
 
-    /// <param name="path">A file that a <see cref="Writes.DatabaseWriter"/> has opened before.</param>
-    public ReadPool(string path, DatabaseOptions options, bool foreignKeys = true)
-    {
-        _foreignKeys = foreignKeys;
-        _path = path;
-        _options = options;
-        _runtime = DiskAccount.RuntimeOf(path);
-        _free = new(options.ReaderCount);
-        _slowReaders = new(options.ReaderCount / 2);
-        _freeToCompile = new(options.ReaderCount);
-    }
-
     /// <summary>The error if a database is dropped while it is read.</summary>
     public static Failure Dropped { get; } =
         new(FailureCode.NoSuchDatabase, "The database was dropped during the query. If it was created again, send the query again.");
@@ -62,7 +48,7 @@ internal sealed class ReadPool : IDisposable
     public Failure Busy =>
         new(
             FailureCode.Overloaded,
-            $"All {_options.ReaderCount} readers of this database or token were busy until the time limit (--readers), or all readers of "
+            $"All {options.ReaderCount} readers of this database or token were busy until the time limit (--readers), or all readers of "
                 + "this node were; try again, or use another node."
         );
 
@@ -77,7 +63,7 @@ internal sealed class ReadPool : IDisposable
         string? share,
         TimeSpan limit,
         CancellationToken cancellationToken
-    ) => (onlyCompiles ? _options.CompilerThreads : _options.QueryThreads).EnterAsync(share ?? _path, limit, _runtime, cancellationToken);
+    ) => (onlyCompiles ? options.CompilerThreads : options.QueryThreads).EnterAsync(share ?? path, limit, _runtime, cancellationToken);
 
     /// <summary>The error for a read that was ended, so that the write-ahead log can restart.</summary>
     public static Failure Outdated { get; } =
@@ -125,7 +111,7 @@ internal sealed class ReadPool : IDisposable
                 case ReadOutcome.RowsBegun { Rest: var rest }:
                     var left = Left(limits.Time, started);
                     rest.Lend(_runtime, left, GiveBackLater(reader, free), ClosingFailure, cancellationToken, _closing.Token, outdated);
-                    rest.Threads = (_options.QueryThreads, limits.Memory?.Share ?? _path);
+                    rest.Threads = (options.QueryThreads, limits.Memory?.Share ?? path);
                     rest.SlowReaders = _slowReaders;
                     holdsPlace = false;
                     break;
@@ -236,7 +222,7 @@ internal sealed class ReadPool : IDisposable
 
             // The snapshot ends together with the file, so this check is not repeated.
             CheckFile();
-            var snapshot = new ReadSnapshot(_path, _options, _foreignKeys, Forget);
+            var snapshot = new ReadSnapshot(path, options, foreignKeys, Forget);
             if (!snapshot.TryReserveSchema())
             {
                 failure = StatementLimits.NoSharedMemory;
@@ -358,7 +344,7 @@ internal sealed class ReadPool : IDisposable
     {
         _closing.Cancel();
         CloseSnapshots(isForNow: true);
-        foreach (var free in new[] { _free, _freeToCompile }.SelectMany(free => Enumerable.Repeat(free, _options.ReaderCount)))
+        foreach (var free in new[] { _free, _freeToCompile }.SelectMany(free => Enumerable.Repeat(free, options.ReaderCount)))
         {
             _runtime.Wait(_runtime.EnterAsync(free, Timeout.InfiniteTimeSpan, CancellationToken.None));
             held.Add(free);
@@ -418,7 +404,7 @@ internal sealed class ReadPool : IDisposable
         // The pool may have been closed while the caller was waiting.
         ObjectDisposedException.ThrowIf(_disposed, this);
         var isOpen = _idle.TryTake(out var idle);
-        reader = idle ?? new(_path, _options, _foreignKeys);
+        reader = idle ?? new(path, options, foreignKeys);
 
         // A new connection may have opened a different file. An older connection still has the right file open, so checking it only starts
         // the repair sooner.
@@ -463,8 +449,8 @@ internal sealed class ReadPool : IDisposable
         {
             if (_hasMoved?.Invoke() == true)
             {
-                var reason = $"the file {_path} was deleted or replaced while this node was running";
-                throw new StorageFailedException($"The database cannot be read: {reason}.", SqliteErrors.Corrupt, reason) { Path = _path };
+                var reason = $"the file {path} was deleted or replaced while this node was running";
+                throw new StorageFailedException($"The database cannot be read: {reason}.", SqliteErrors.Corrupt, reason) { Path = path };
             }
         }
     }

@@ -11,7 +11,7 @@ namespace DistDb.Node.Database.Reads;
 /// connections, and keeps SQLite from resetting the write-ahead log. Dispose it as soon as possible, and immediately when
 /// <see cref="Stopped"/> is cancelled. Not thread safe.
 /// </summary>
-internal sealed class RowCursor : IDisposable
+internal sealed class RowCursor(DatabaseReader reader, PreparedStatement statement, RowCollector rows) : IDisposable
 {
     /// <summary>Bytes of rows in a batch: large enough that the overhead per batch does not matter.</summary>
     private const int BatchBytes = 64 * 1024;
@@ -21,9 +21,6 @@ internal sealed class RowCursor : IDisposable
     /// </summary>
     private const int PackedBatchBytes = 4 * BatchBytes;
 
-    private readonly DatabaseReader _reader;
-    private readonly PreparedStatement _statement;
-    private readonly RowCollector _rows;
     private NodeRuntime? _runtime;
     private ITimer? _timeout;
     private CancellationTokenSource? _stop;
@@ -38,13 +35,6 @@ internal sealed class RowCursor : IDisposable
     // The timestamp from which the limit counts. Each wait for the client moves it forward.
     private long _countedFrom;
 
-    internal RowCursor(DatabaseReader reader, PreparedStatement statement, RowCollector rows)
-    {
-        _reader = reader;
-        _statement = statement;
-        _rows = rows;
-    }
-
     /// <summary>
     /// Cancelled when the time limit is over, the client has disconnected, the write-ahead log is too large, or the database file is about
     /// to be dropped or replaced. Callers must not wait for anything else while they hold this cursor.
@@ -52,7 +42,7 @@ internal sealed class RowCursor : IDisposable
     public CancellationToken Stopped => _stop!.Token;
 
     /// <inheritdoc cref="StatementRunner.ScannedRows"/>
-    public long ScannedRows => _reader.ScannedRows;
+    public long ScannedRows => reader.ScannedRows;
 
     /// <summary>The threads for its batches, and its share of them.</summary>
     internal (ReaderThreads All, string Share) Threads { get; set; }
@@ -107,13 +97,13 @@ internal sealed class RowCursor : IDisposable
     {
         ObjectDisposedException.ThrowIf(_giveBack is null, this);
         var isLast = false;
-        _rows.Packed = packed;
+        rows.Packed = packed;
         var failure = Stopped.IsCancellationRequested
             ? StopFailure()
-            : _reader.Fetch(_statement, _rows, packed is null ? BatchBytes : PackedBatchBytes, out isLast);
-        var packedCount = packed is null ? 0 : _rows.Count;
+            : reader.Fetch(statement, rows, packed is null ? BatchBytes : PackedBatchBytes, out isLast);
+        var packedCount = packed is null ? 0 : rows.Count;
         return failure is null
-            ? new(_rows.Take(), isLast) { PackedCount = packedCount }
+            ? new(rows.Take(), isLast) { PackedCount = packedCount }
             : new([], IsLast: true, failure.Code == FailureCode.Timeout ? StopFailure() : failure);
     }
 
@@ -123,7 +113,7 @@ internal sealed class RowCursor : IDisposable
         if (_giveBack is { } giveBack)
         {
             _giveBack = null;
-            _reader.End(_statement);
+            reader.End(statement);
             SlowReaders?.GiveBack(share: null, _isSlow ? 1 : 0);
             giveBack();
             _stop!.Dispose();
@@ -163,7 +153,7 @@ internal sealed class RowCursor : IDisposable
             outdated,
             left == TimeSpan.Zero ? new(canceled: true) : expired.Token
         );
-        _reader.SetLimit(Timeout.InfiniteTimeSpan, _stop.Token);
+        reader.SetLimit(Timeout.InfiniteTimeSpan, _stop.Token);
         _giveBack = giveBack;
     }
 

@@ -12,7 +12,7 @@ namespace DistDb.Node.Engine.Changes;
 /// _distdb_changes_state  floor: all changes after this entry are available; NULL if none were ever kept, -1 if none are kept
 /// </code>
 /// </summary>
-internal sealed class ChangeLog
+internal sealed class ChangeLog(Connection connection, ChangeCapture capture)
 {
     /// <summary>
     /// An entry with more bytes or changes than this is stored in pieces, so that a client does not have to hold all of it in memory.
@@ -32,14 +32,24 @@ internal sealed class ChangeLog
 
     private const long Off = -1;
 
-    private readonly ChangeCapture _capture;
-    private readonly InternalStatement _insert;
-    private readonly InternalStatement _readState;
-    private readonly InternalStatement _setFloor;
-    private readonly InternalStatement _findKept;
-    private readonly InternalStatement _findExpired;
-    private readonly InternalStatement _drop;
-    private readonly InternalStatement _renumber;
+    private readonly InternalStatement _insert = connection.KeepInternal("INSERT INTO _distdb_changes VALUES (?1, ?2, ?3, ?4, ?5)");
+    private readonly InternalStatement _readState = connection.KeepInternal(
+        $"""
+        SELECT floor,
+            coalesce((SELECT sum FROM _distdb_changes ORDER BY id DESC LIMIT 1), 0),
+            coalesce((SELECT sum - length(changes) - {PieceOverhead} FROM _distdb_changes ORDER BY id LIMIT 1), 0)
+        FROM _distdb_changes_state
+        """
+    );
+    private readonly InternalStatement _setFloor = connection.KeepInternal("UPDATE _distdb_changes_state SET floor = ?1");
+    private readonly InternalStatement _findKept = connection.KeepInternal(
+        "SELECT id, sum FROM _distdb_changes WHERE is_last = 1 AND sum >= ?1 ORDER BY id LIMIT 1"
+    );
+    private readonly InternalStatement _findExpired = connection.KeepInternal(
+        "SELECT id, sum FROM _distdb_changes WHERE id < ?1 AND is_last = 1 AND time_ms <= ?2 ORDER BY id DESC LIMIT 1"
+    );
+    private readonly InternalStatement _drop = connection.KeepInternal("DELETE FROM _distdb_changes WHERE id <= ?1");
+    private readonly InternalStatement _renumber = connection.KeepInternal("UPDATE _distdb_changes SET id = id - ?1 + ?2 WHERE id >= ?1");
     private WireWriter _piece = new();
 
     private bool _isKnown;
@@ -49,27 +59,6 @@ internal sealed class ChangeLog
     private long _floorIfNew;
     private int _pieceCount;
     private byte[] _carriedHeader = [];
-
-    public ChangeLog(Connection connection, ChangeCapture capture)
-    {
-        _capture = capture;
-        _insert = connection.KeepInternal("INSERT INTO _distdb_changes VALUES (?1, ?2, ?3, ?4, ?5)");
-        _readState = connection.KeepInternal(
-            $"""
-            SELECT floor,
-                coalesce((SELECT sum FROM _distdb_changes ORDER BY id DESC LIMIT 1), 0),
-                coalesce((SELECT sum - length(changes) - {PieceOverhead} FROM _distdb_changes ORDER BY id LIMIT 1), 0)
-            FROM _distdb_changes_state
-            """
-        );
-        _setFloor = connection.KeepInternal("UPDATE _distdb_changes_state SET floor = ?1");
-        _findKept = connection.KeepInternal("SELECT id, sum FROM _distdb_changes WHERE is_last = 1 AND sum >= ?1 ORDER BY id LIMIT 1");
-        _findExpired = connection.KeepInternal(
-            "SELECT id, sum FROM _distdb_changes WHERE id < ?1 AND is_last = 1 AND time_ms <= ?2 ORDER BY id DESC LIMIT 1"
-        );
-        _drop = connection.KeepInternal("DELETE FROM _distdb_changes WHERE id <= ?1");
-        _renumber = connection.KeepInternal("UPDATE _distdb_changes SET id = id - ?1 + ?2 WHERE id >= ?1");
-    }
 
     /// <summary>Set by entries with changes for subscribers. The owner resets it for each commit.</summary>
     public bool HasChanges { get; set; }
@@ -82,7 +71,7 @@ internal sealed class ChangeLog
     {
         _pieceCount = 0;
         _carriedHeader = [];
-        _capture.Begin(entry.ChangesBytesMax ?? 0);
+        capture.Begin(entry.ChangesBytesMax ?? 0);
         if (!_isKnown)
         {
             _ = _readState.Step();
@@ -105,7 +94,7 @@ internal sealed class ChangeLog
     public void StoreCompletePieces(EntryContext entry)
     {
         // After an overflow, End deletes all pieces.
-        if (!_capture.HasOverflowed && (_capture.ChangeCount > PieceChanges || _capture.Changes.Length > PieceBytes))
+        if (!capture.HasOverflowed && (capture.ChangeCount > PieceChanges || capture.Changes.Length > PieceBytes))
         {
             StorePieces(entry, isEnd: false);
         }
@@ -140,14 +129,14 @@ internal sealed class ChangeLog
             return;
         }
 
-        var hasChanges = _capture.ChangeCount > 0 || _pieceCount > 0;
+        var hasChanges = capture.ChangeCount > 0 || _pieceCount > 0;
         if (_floor is null or Off)
         {
             // A database created by this entry may have the name of an earlier one.
             Restart(isNew && !hasChanges ? entry.Index : _floorIfNew);
         }
 
-        if (_capture.HasOverflowed)
+        if (capture.HasOverflowed)
         {
             Restart(entry.Index);
             return;
@@ -190,7 +179,7 @@ internal sealed class ChangeLog
     /// <summary>Ends the entry. If it was not committed, the cached totals are invalid.</summary>
     public void Ended(bool isCommitted)
     {
-        _capture.End();
+        capture.End();
         _pieceCount = 0;
         _isKnown &= isCommitted;
     }
@@ -230,10 +219,10 @@ internal sealed class ChangeLog
 
     private void StorePieces(EntryContext entry, bool isEnd)
     {
-        var changes = _capture.Changes;
-        if (isEnd && changes.Length <= PieceBytes && _capture.ChangeCount <= PieceChanges && _pieceCount == 0)
+        var changes = capture.Changes;
+        if (isEnd && changes.Length <= PieceBytes && capture.ChangeCount <= PieceChanges && _pieceCount == 0)
         {
-            Store(entry, isLast: true, Enumerable.Range(0, _capture.Tables.Count), [], changes);
+            Store(entry, isLast: true, Enumerable.Range(0, capture.Tables.Count), [], changes);
             return;
         }
 
@@ -248,7 +237,7 @@ internal sealed class ChangeLog
         while (!reader.AtEnd)
         {
             var from = changes.Length - reader.BytesLeft;
-            var (kind, table) = ChangeBatch.Skip(ref reader, _capture.Tables);
+            var (kind, table) = ChangeBatch.Skip(ref reader, capture.Tables);
             var to = changes.Length - reader.BytesLeft;
             if (kind == ChangeKind.Write)
             {
@@ -279,7 +268,7 @@ internal sealed class ChangeLog
         }
 
         _carriedHeader = header.ToArray();
-        _capture.DropFirst(start, storedCount);
+        capture.DropFirst(start, storedCount);
     }
 
     private void Store(EntryContext entry, bool isLast, IEnumerable<int> tables, ReadOnlySpan<byte> header, ReadOnlySpan<byte> changes)
@@ -290,7 +279,7 @@ internal sealed class ChangeLog
         foreach (var table in tables)
         {
             _piece.WriteUnsigned((ulong)table);
-            _capture.Tables[table].Write(_piece);
+            capture.Tables[table].Write(_piece);
         }
 
         _piece.WriteRaw(header);

@@ -4,33 +4,23 @@ using DistDb.Node.Engine.Native;
 namespace DistDb.Node.Engine.Statements;
 
 /// <summary>A client's statement, compiled and classified.</summary>
-internal sealed unsafe class PreparedStatement : IDisposable
+internal sealed unsafe class PreparedStatement(Sqlite3 sqlite, nint handle, StatementKind kind, StatementSummary summary, bool isKept)
+    : IDisposable
 {
-    private readonly Sqlite3 _sqlite;
     private string?[]? _parameterNames;
     private ResultColumn[] _columns = [];
     private int _columnsVersion = -1;
 
-    public PreparedStatement(Sqlite3 sqlite, nint handle, StatementKind kind, StatementSummary summary, bool isKept)
-    {
-        _sqlite = sqlite;
-        IsKept = isKept;
-        Handle = handle;
-        Kind = kind;
-        Summary = summary;
-        ParameterCount = _sqlite.sqlite3_bind_parameter_count(handle);
-    }
+    public Sqlite3 Sqlite => sqlite;
 
-    public Sqlite3 Sqlite => _sqlite;
-
-    public nint Handle { get; private set; }
+    public nint Handle { get; private set; } = handle;
 
     /// <summary>The text that the client has sent.</summary>
     public required string Sql { get; init; }
 
-    public StatementKind Kind { get; }
+    public StatementKind Kind { get; } = kind;
 
-    public StatementSummary Summary { get; }
+    public StatementSummary Summary { get; } = summary;
 
     /// <summary>The parts of the client's text that were replaced.</summary>
     public IReadOnlyList<SchemaListing.Replacement> Replacements { get; init; } = [];
@@ -45,10 +35,10 @@ internal sealed unsafe class PreparedStatement : IDisposable
     public bool IsForReplay { get; init; }
 
     /// <summary>Whether the cache keeps it.</summary>
-    public bool IsKept { get; }
+    public bool IsKept { get; } = isKept;
 
     /// <summary>The highest parameter position.</summary>
-    public int ParameterCount { get; }
+    public int ParameterCount { get; } = sqlite.sqlite3_bind_parameter_count(handle);
 
     /// <summary>For each parameter its name with prefix, or null for a plain <c>?</c>.</summary>
     public IReadOnlyList<string?> ParameterNames => _parameterNames ??= ReadParameterNames();
@@ -60,7 +50,7 @@ internal sealed unsafe class PreparedStatement : IDisposable
     {
         get
         {
-            var version = _sqlite.RecompileCount(Handle);
+            var version = sqlite.RecompileCount(Handle);
             if (version != _columnsVersion)
             {
                 _columns = ReadColumns();
@@ -80,16 +70,16 @@ internal sealed unsafe class PreparedStatement : IDisposable
             return;
         }
 
-        _ = _sqlite.sqlite3_reset(Handle);
+        _ = sqlite.sqlite3_reset(Handle);
         if (ParameterCount > 0)
         {
-            _ = _sqlite.sqlite3_clear_bindings(Handle);
+            _ = sqlite.sqlite3_clear_bindings(Handle);
         }
     }
 
     public void Dispose()
     {
-        _ = _sqlite.sqlite3_finalize(Handle);
+        _ = sqlite.sqlite3_finalize(Handle);
         Handle = 0;
     }
 
@@ -98,7 +88,7 @@ internal sealed unsafe class PreparedStatement : IDisposable
         var names = new string?[ParameterCount];
         for (var i = 0; i < names.Length; i++)
         {
-            var name = _sqlite.sqlite3_bind_parameter_name(Handle, i + 1);
+            var name = sqlite.sqlite3_bind_parameter_name(Handle, i + 1);
             names[i] = name == null ? null : Sqlite3.Text(name);
         }
 
@@ -107,11 +97,11 @@ internal sealed unsafe class PreparedStatement : IDisposable
 
     private ResultColumn[] ReadColumns()
     {
-        var columns = new ResultColumn[_sqlite.sqlite3_column_count(Handle)];
+        var columns = new ResultColumn[sqlite.sqlite3_column_count(Handle)];
         for (var i = 0; i < columns.Length; i++)
         {
-            var declared = Sqlite3.Text(_sqlite.sqlite3_column_decltype(Handle, i));
-            var name = Replacements.Aggregate(Sqlite3.Text(_sqlite.sqlite3_column_name(Handle, i)), (text, r) =>
+            var declared = Sqlite3.Text(sqlite.sqlite3_column_decltype(Handle, i));
+            var name = Replacements.Aggregate(Sqlite3.Text(sqlite.sqlite3_column_name(Handle, i)), (text, r) =>
                 text.Replace(r.Text, r.Original, StringComparison.Ordinal)
             );
             columns[i] = new(name, declared.Length == 0 ? null : declared);
