@@ -207,19 +207,14 @@ internal sealed class BackupEndpoints(
             var tokensOf =
                 QueryFlag.Read(context.Request, "tokens") != true
                     ? null
-                    : source
-                        ?? throw new RequestRejectedException(
-                            FailureCode.BadRequest,
-                            "\"tokens\" needs a backup of all databases, and \"source\"."
-                        );
+                    : source ?? throw StrictJson.Bad("\"tokens\" needs a backup of all databases, and \"source\".");
             var (asOf, isComplete) = (restores.CreationOf(name), QueryFlag.Read(context.Request, "complete") ?? false);
             var path = Path.Combine(folder, "upload");
             await ReceiveAsync(context, path);
             path = source is null ? path : await UnpackAsync(path, source, tokensOf is not null, folder, context.RequestAborted);
             if (!isComplete && DatabaseFile.HasSignature(path) && DatabaseFile.IsInWalMode(path))
             {
-                throw new RequestRejectedException(
-                    FailureCode.BadRequest,
+                throw StrictJson.Bad(
                     "The file is in WAL mode, so its newest rows may be in a -wal file next to it. Nothing was changed. Use 'distdb "
                         + "import', which reads both files. If there is no -wal file, you can also upload it with ?complete=true."
                 );
@@ -257,14 +252,13 @@ internal sealed class BackupEndpoints(
         }
         catch (InvalidDataException e)
         {
-            throw new RequestRejectedException(FailureCode.BadRequest, $"{e.Message.TrimEnd('.')}. Nothing was restored.");
+            throw StrictJson.Bad($"{e.Message.TrimEnd('.')}. Nothing was restored.");
         }
 
         TemporaryFile.Delete(tar);
         return listed.Contains(database)
             ? DatabaseFile.PathIn(folder, database)
-            : throw new RequestRejectedException(
-                FailureCode.BadRequest,
+            : throw StrictJson.Bad(
                 $"The backup does not contain the database \"{database}\". It contains: {NameList.Abbreviate(listed)}. "
                     + "Nothing was restored."
             );
@@ -414,10 +408,7 @@ internal sealed class BackupEndpoints(
     internal static DatabaseName ReadName(string? text) =>
         DatabaseName.TryParse(text ?? "", out var name) && !name.IsInternal
             ? name
-            : throw new RequestRejectedException(
-                FailureCode.BadRequest,
-                $"\"{text}\" is not a valid database name: {DatabaseName.Rule}. Nothing was done."
-            );
+            : throw StrictJson.Bad($"\"{text}\" is not a valid database name: {DatabaseName.Rule}. Nothing was done.");
 
     private static bool IsLocal(HttpRequest request) => request.Query["consistency"] == "local";
 

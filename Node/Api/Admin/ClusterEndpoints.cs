@@ -134,7 +134,7 @@ internal static class ClusterEndpoints
         var running =
             request.Keep is null ? verifications.VerifyAsync(request.Repair, caller, aborted)
             : DatabaseName.TryParse(request.Keep, out var name) ? verifications.KeepAsync(name.Value, caller, aborted)
-            : throw new RequestRejectedException(FailureCode.BadRequest, "\"keep\" must be the name of a database. Nothing was done.");
+            : throw StrictJson.Bad("\"keep\" must be the name of a database. Nothing was done.");
         return await running switch
         {
             VerifyAnswer.Done { Result: var found } => Results.Json(
@@ -153,8 +153,7 @@ internal static class ClusterEndpoints
         {
             "master" => SchemaPolicy.Master,
             "forward" => SchemaPolicy.Forward,
-            var other => throw new RequestRejectedException(
-                FailureCode.BadRequest,
+            var other => throw StrictJson.Bad(
                 $"\"schema_changes\" must be \"master\" or \"forward\", not \"{other}\". Nothing was changed."
             ),
         };

@@ -71,7 +71,7 @@ internal sealed class DatabaseCatalog(
             long? bytes = null;
             try
             {
-                bytes = await ReadBytesAsync(name);
+                bytes = (await ReadAllAsync(name, BytesSql))?[0][0].Integer;
                 if (bytes is not null && await ReadTablesAsync(name) is { } tables)
                 {
                     databases.Add(new(name, bytes.Value, local.HasForeignKeys(name), local.FaultOf(name), tables));
@@ -103,31 +103,25 @@ internal sealed class DatabaseCatalog(
         async Task<List<TableAnswer>?> ReadTablesAsync(string database)
         {
             List<TableAnswer> tables = [];
-            var (rows, failure) = await QueryAsync(database, new(TablesSql, StatementParameters.None));
-            foreach (var row in rows)
+            var rows = await ReadAllAsync(database, TablesSql);
+            foreach (var row in rows ?? [])
             {
-                var table = await ReadTableAsync(database, row[0], row[1].Text);
-                if (table is not null)
+                if (await ReadTableAsync(database, row[0], row[1].Text) is { } table)
                 {
                     tables.Add(table);
                 }
             }
 
-            return failure?.Code switch
-            {
-                null => tables,
-                FailureCode.NoSuchDatabase => null,
-                _ => throw new RequestRejectedException(failure),
-            };
+            return rows is null ? null : tables;
         }
 
         // Returns null if the database was dropped in the meantime.
-        async Task<long?> ReadBytesAsync(string database)
+        async Task<IReadOnlyList<SqlValue[]>?> ReadAllAsync(string database, string sql)
         {
-            var (rows, failure) = await QueryAsync(database, new(BytesSql, StatementParameters.None));
+            var (rows, failure) = await QueryAsync(database, new(sql, StatementParameters.None));
             return failure?.Code switch
             {
-                null => rows[0][0].Integer,
+                null => rows,
                 FailureCode.NoSuchDatabase => null,
                 _ => throw new RequestRejectedException(failure),
             };

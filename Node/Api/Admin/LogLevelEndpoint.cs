@@ -21,8 +21,7 @@ internal static partial class LogLevelEndpoint
     {
         var request = await JsonBody.ReadAsync(context, ApiJsonContext.Default.LogLevelRequest, """{"level": "debug"}""");
         var level = LogLevels.Find(request.Level)
-            ?? throw new RequestRejectedException(
-                FailureCode.BadRequest,
+            ?? throw StrictJson.Bad(
                 $"\"{request.Level}\" is not a valid log level. Use one of {string.Join(", ", LogLevels.Names)}. Nothing was changed."
             );
         var (before, logger) = (levels.Minimum, loggers.CreateLogger(typeof(LogLevelEndpoint).FullName!));

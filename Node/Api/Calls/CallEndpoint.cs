@@ -56,8 +56,7 @@ internal sealed class CallEndpoint(
         _ = access.BeginChange();
         if (!context.WebSockets.IsWebSocketRequest || !context.WebSockets.WebSocketRequestedProtocols.Contains(Frame.Protocol))
         {
-            throw new RequestRejectedException(
-                FailureCode.BadRequest,
+            throw StrictJson.Bad(
                 $"{Frame.Path} accepts only WebSockets with the subprotocol {Frame.Protocol}, but this is a different kind of request. "
                     + "Nothing was done. If you use a proxy, configure it to forward the headers Upgrade and Connection."
             );

@@ -452,23 +452,8 @@ internal sealed class HranaStream : IDisposable
         switch (_session.Next(shape))
         {
             case SessionStep.Answer { Row: var (column, value) }:
-                return (
-                    new(
-                        0,
-                        0,
-                        new(
-                            [column],
-                            ["INTEGER"],
-                            [
-                                [SqlValue.From(value)],
-                            ]
-                        )
-                        {
-                            Declared = [null],
-                        }
-                    ),
-                    null
-                );
+                SqlValue[] row = [SqlValue.From(value)];
+                return (new(0, 0, new([column], ["INTEGER"], [row]) { Declared = [null] }), null);
             case SessionStep.Answer:
                 return request.HasMore || FindUnusedSetting(request) is not { } unused ? Nothing : (null, unused);
             case SessionStep.Refuse(var message, var code):

@@ -19,10 +19,7 @@ internal static class ConsistencyParameter
             null or "leased" => ReadConsistency.Leased,
             "strong" => new(IsStrong: true),
             "local" => default,
-            _ => throw new RequestRejectedException(
-                FailureCode.BadRequest,
-                $"Unknown consistency \"{name}\"; use \"local\", \"leased\" or \"strong\". Nothing was done."
-            ),
+            _ => throw StrictJson.Bad($"Unknown consistency \"{name}\"; use \"local\", \"leased\" or \"strong\". Nothing was done."),
         };
 
     /// <summary>Waits until this node's lists of databases, tokens, settings and saved queries are as current as a request asks.</summary>

@@ -1,7 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using DistDb.Node.Cluster;
-using DistDb.Node.Commands;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace DistDb.Node.Api.Pipeline;
@@ -41,10 +40,7 @@ internal static class JsonBody
         try
         {
             return JsonSerializer.Deserialize(bytes, type)
-                ?? throw new RequestRejectedException(
-                    FailureCode.BadRequest,
-                    $"The body is null; it must be a JSON object such as {example}."
-                );
+                ?? throw StrictJson.Bad($"The body is null; it must be a JSON object such as {example}.");
         }
         catch (JsonException e) when (e.InnerException is JsonException syntax && bytes is [(byte)'{', ..])
         {
@@ -53,10 +49,7 @@ internal static class JsonBody
         catch (JsonException e)
         {
             var where = e.Path is { Length: > 1 } path ? $" at {path[2..]}" : "";
-            throw new RequestRejectedException(
-                FailureCode.BadRequest,
-                $"The body is invalid{where}; it must be a JSON object such as {example}. Nothing was done."
-            );
+            throw StrictJson.Bad($"The body is invalid{where}; it must be a JSON object such as {example}. Nothing was done.");
         }
     }
 }

@@ -1,5 +1,3 @@
-using DistDb.Node.Commands;
-
 namespace DistDb.Node.Api.Pipeline;
 
 /// <summary>A parameter in a request's address that is true or false.</summary>
@@ -13,9 +11,6 @@ internal static class QueryFlag
             _ when !request.Query.ContainsKey(name) => null,
             "" or "true" or "1" => true,
             "false" or "0" => false,
-            var text => throw new RequestRejectedException(
-                FailureCode.BadRequest,
-                $"\"{name}\" must be true or false, not \"{text}\". Nothing was done."
-            ),
+            var text => throw StrictJson.Bad($"\"{name}\" must be true or false, not \"{text}\". Nothing was done."),
         };
 }

@@ -12,6 +12,8 @@ internal static class StrictJson
 {
     public static readonly JsonReaderOptions Options = new() { MaxDepth = 16 };
 
+    public delegate T ValueReader<T>(ref Utf8JsonReader reader, string where);
+
     public static RequestRejectedException Bad(string detail) => new(FailureCode.BadRequest, detail);
 
     /// <summary>Reads a whole body. For invalid JSON, the error names the position.</summary>
@@ -73,6 +75,31 @@ internal static class StrictJson
     /// <exception cref="RequestRejectedException">The value has another type.</exception>
     public static string? ReadOptionalText(ref Utf8JsonReader reader, string where) =>
         reader.TokenType == JsonTokenType.Null ? null : ReadText(ref reader, where);
+
+    /// <summary>Reads the next name of an object and moves to its value. Returns null at the object's end.</summary>
+    public static string? ReadName(ref Utf8JsonReader reader)
+    {
+        if (!reader.Read() || reader.TokenType != JsonTokenType.PropertyName)
+        {
+            return null;
+        }
+
+        var name = reader.GetString()!;
+        reader.Read();
+        return name;
+    }
+
+    /// <summary>Reads the items of an array, whose start the reader is at.</summary>
+    public static List<T> ReadItems<T>(ref Utf8JsonReader reader, string where, ValueReader<T> read)
+    {
+        List<T> items = [];
+        while (reader.Read() && reader.TokenType != JsonTokenType.EndArray)
+        {
+            items.Add(read(ref reader, $"{where}[{items.Count}]"));
+        }
+
+        return items;
+    }
 
     /// <summary>Reads a boolean; null is false.</summary>
     /// <exception cref="RequestRejectedException">The value has another type.</exception>

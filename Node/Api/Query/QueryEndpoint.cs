@@ -84,7 +84,7 @@ internal sealed class QueryEndpoint(
         var name = context.Request.Query["database"] is { Count: > 0 } given ? given.ToString() : DatabaseName.Main.Value;
         if (!DatabaseName.TryParse(name, out var database))
         {
-            throw new RequestRejectedException(FailureCode.BadRequest, $"\"{name}\" is not a valid database name: {DatabaseName.Rule}.");
+            throw StrictJson.Bad($"\"{name}\" is not a valid database name: {DatabaseName.Rule}.");
         }
 
         ClientAccess.Of(context).Require(database);

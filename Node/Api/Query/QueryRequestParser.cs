@@ -226,10 +226,8 @@ internal static class QueryRequestParser
         StrictJson.Expect(ref reader, JsonTokenType.StartObject, "\"counters\"", "an object with \"last_insert_rowid\" and \"changes\"");
         var counters = SessionCounters.Unknown;
         var seen = new HashSet<string>(StringComparer.Ordinal);
-        while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
+        while (StrictJson.ReadName(ref reader) is { } name)
         {
-            var name = reader.GetString()!;
-            reader.Read();
             counters = name switch
             {
                 _ when !seen.Add(name) => throw StrictJson.Bad($"The field \"counters.{name}\" is given twice."),
@@ -278,10 +276,8 @@ internal static class QueryRequestParser
         List<ParameterReference> references = [];
         long? expectedRows = null;
         var hasExpectedRows = false;
-        while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
+        while (StrictJson.ReadName(ref reader) is { } name)
         {
-            var name = reader.GetString()!;
-            reader.Read();
             switch (name)
             {
                 case "query" when query is null:
@@ -358,10 +354,8 @@ internal static class QueryRequestParser
             case JsonTokenType.StartObject:
                 var named = new List<KeyValuePair<string, SqlValue>>();
                 var byName = new Dictionary<string, ParameterReference>(StringComparer.Ordinal);
-                while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
+                while (StrictJson.ReadName(ref reader) is { } name)
                 {
-                    var name = reader.GetString()!;
-                    reader.Read();
                     named.Add(new(name, ReadParameter(ref reader, $"{where}.{name}", earlier, out var reference)));
                     if (reference is not null)
                     {

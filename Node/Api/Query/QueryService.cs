@@ -120,10 +120,7 @@ internal sealed class QueryService(
             case QueryResult.NotARead { ReturnsRows: false } when request.Command == CommandKind.Query:
                 throw NotAQuery();
             case QueryResult.NotARead when request.RowsMax is not null:
-                throw new RequestRejectedException(
-                    FailureCode.BadRequest,
-                    "\"max_rows\" is valid only for statements that read; this one writes. Nothing was done; omit it."
-                );
+                throw StrictJson.Bad("\"max_rows\" is valid only for statements that read; this one writes. Nothing was done; omit it.");
             case QueryResult.NotARead { IsSchema: true } when !schema.IsOpenTo(access.Client):
                 access.Require(TokenRole.Schema, "Changing the schema");
                 return QueryOutcome.Fail(schema.Refusal());

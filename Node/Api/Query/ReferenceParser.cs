@@ -30,10 +30,8 @@ internal static class ReferenceParser
 
         int? statement = null;
         (int Position, string? Name)? column = null;
-        while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
+        while (StrictJson.ReadName(ref reader) is { } name)
         {
-            var name = reader.GetString()!;
-            reader.Read();
             switch (name)
             {
                 case "statement" when statement is null:

@@ -41,10 +41,8 @@ internal static class TransactionStepsParser
         bool? commit = null,
             rollback = null,
             keepAlive = null;
-        while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
+        while (StrictJson.ReadName(ref reader) is { } name)
         {
-            var name = reader.GetString()!;
-            reader.Read();
             switch (name)
             {
                 case var _ when !names.Add(name):

@@ -269,8 +269,7 @@ internal sealed class TransactionService(
                 TransactionControl.Parse(statement.Sql)?.Verb is TransactionVerb.Begin or TransactionVerb.Commit or TransactionVerb.Rollback
             )
             {
-                throw new RequestRejectedException(
-                    FailureCode.BadRequest,
+                throw StrictJson.Bad(
                     $"Statement {i} begins or ends a transaction. No statement of this request was executed; use \"commit\": true or "
                         + "\"rollback\": true instead."
                 );

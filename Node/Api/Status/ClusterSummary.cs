@@ -1,4 +1,3 @@
-using System.Globalization;
 using DistDb.Node.Raft;
 
 namespace DistDb.Node.Api.Status;

@@ -24,7 +24,7 @@ internal static class StatusEndpoints
         var (text, afterMs) = (context.Request.Query["after_ms"].ToString(), 0L);
         return text.Length == 0 || long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out afterMs)
             ? TypedResults.Json(new SamplesAnswer(topology.Self.Value, samples.After(afterMs)), ApiJsonContext.Default.SamplesAnswer)
-            : throw new RequestRejectedException(FailureCode.BadRequest, $"\"after_ms\" must be a sample's time_ms, not \"{text}\".");
+            : throw StrictJson.Bad($"\"after_ms\" must be a sample's time_ms, not \"{text}\".");
     }
 
     // Not as a file, which would break the connection instead of returning 401 if the token has just ended.

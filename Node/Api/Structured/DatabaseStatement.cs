@@ -28,7 +28,7 @@ internal static class DatabaseStatement
         var isLenient = tokens.TakeKeyword("IF");
         if (isLenient && ((isCreate && !tokens.TakeKeyword("NOT")) || !tokens.TakeKeyword("EXISTS")))
         {
-            throw Bad($"\"IF\" must be followed by \"{(isCreate ? "NOT EXISTS" : "EXISTS")}\": {form}. Nothing was done.");
+            throw StrictJson.Bad($"\"IF\" must be followed by \"{(isCreate ? "NOT EXISTS" : "EXISTS")}\": {form}. Nothing was done.");
         }
 
         var name = TakeName(tokens, form);
@@ -36,7 +36,7 @@ internal static class DatabaseStatement
         var foreignKeys = !isCreate || template is not null || !tokens.TakeKeyword("WITH") || TakeForeignKeys(tokens, form);
         return tokens.SkipSemicolons().AtEnd
             ? Operation(name, isCreate, isLenient, foreignKeys, template)
-            : throw Bad(
+            : throw StrictJson.Bad(
                 $"Unexpected text after the statement: {form}. Send one such statement per request, and quote names "
                     + "that contain \"-\" or begin with a digit. Nothing was done."
             );
@@ -56,13 +56,13 @@ internal static class DatabaseStatement
             : !isCreate ? new DropDatabaseOperation(name.Value, isLenient)
             : template is null ? new CreateDatabaseOperation(name.Value, isLenient, foreignKeys)
             : foreignKeys ? new CopyDatabaseOperation(name.Value, ReadTemplate(template).Value, isLenient)
-            : throw Bad("A copy inherits the foreign key setting of its template. Nothing was done; omit \"foreign_keys\".");
+            : throw StrictJson.Bad("A copy inherits the foreign key setting of its template. Nothing was done; omit \"foreign_keys\".");
     }
 
     private static DatabaseName ReadName(string text) =>
         DatabaseName.TryParse(text, out var name)
             ? name
-            : throw Bad($"\"{text}\" is not a valid database name: {DatabaseName.Rule}. Nothing was done.");
+            : throw StrictJson.Bad($"\"{text}\" is not a valid database name: {DatabaseName.Rule}. Nothing was done.");
 
     private static DatabaseName ReadTemplate(string text) =>
         ReadName(text) is var name && name.RefusalToCopy() is { } refusal ? throw new RequestRejectedException(refusal) : name;
@@ -70,7 +70,7 @@ internal static class DatabaseStatement
     private static string TakeName(SqlTokens tokens, string form) =>
         tokens.Current.Kind is SqlTokenKind.Word or SqlTokenKind.Name or SqlTokenKind.Text
             ? tokens.Take().Text
-            : throw Bad(
+            : throw StrictJson.Bad(
                 $"The database name is missing or its closing quote is missing: {form}. Quote names that contain "
                     + "\"-\" or begin with a digit. Nothing was done."
             );
@@ -90,8 +90,6 @@ internal static class DatabaseStatement
             }
         }
 
-        throw Bad($"\"WITH\" must be followed by \"foreign_keys = off\" or \"on\" (the default): {form}. Nothing was done.");
+        throw StrictJson.Bad($"\"WITH\" must be followed by \"foreign_keys = off\" or \"on\" (the default): {form}. Nothing was done.");
     }
-
-    private static RequestRejectedException Bad(string detail) => new(FailureCode.BadRequest, detail);
 }

@@ -1,6 +1,5 @@
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Commands;
 
 namespace DistDb.Node.Api.Structured;
 
@@ -18,14 +17,11 @@ internal static class Identifier
     {
         if (name.Length == 0)
         {
-            throw new RequestRejectedException(FailureCode.BadRequest, $"A name in \"{where}\" is empty. Nothing was done.");
+            throw StrictJson.Bad($"A name in \"{where}\" is empty. Nothing was done.");
         }
 
         return name.Contains('\0', StringComparison.Ordinal)
-            ? throw new RequestRejectedException(
-                FailureCode.BadRequest,
-                $"A name in \"{where}\" contains a NUL character. Nothing was done; choose another name."
-            )
+            ? throw StrictJson.Bad($"A name in \"{where}\" contains a NUL character. Nothing was done; choose another name.")
             : SqlName.Quote(name);
     }
 

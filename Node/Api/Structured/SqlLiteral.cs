@@ -1,7 +1,6 @@
 using System.Globalization;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Commands;
 
 namespace DistDb.Node.Api.Structured;
 
@@ -16,8 +15,7 @@ internal static class SqlLiteral
             SqlValueKind.Null => "NULL",
             SqlValueKind.Integer => value.Integer.ToString(CultureInfo.InvariantCulture),
             SqlValueKind.Real => SqlValueJson.RealText(value.Real),
-            SqlValueKind.Text when value.Text.Contains('\0', StringComparison.Ordinal) => throw new RequestRejectedException(
-                FailureCode.BadRequest,
+            SqlValueKind.Text when value.Text.Contains('\0', StringComparison.Ordinal) => throw StrictJson.Bad(
                 $"\"{where}\" contains a NUL character, which is not allowed in a default value. Nothing was done."
             ),
             SqlValueKind.Text => SqlName.Literal(value.Text),

@@ -28,17 +28,10 @@ internal static class StructuredJson
     /// <exception cref="RequestRejectedException">The value is invalid.</exception>
     public static List<IReadOnlyList<ColumnValue>> ReadRows(ref Utf8JsonReader reader, string where)
     {
-        if (reader.TokenType != JsonTokenType.StartArray)
-        {
-            return [ReadRow(ref reader, where)];
-        }
-
-        var rows = new List<IReadOnlyList<ColumnValue>>();
-        while (reader.Read() && reader.TokenType != JsonTokenType.EndArray)
-        {
-            rows.Add(ReadRow(ref reader, $"{where}[{rows.Count}]"));
-        }
-
+        var rows =
+            reader.TokenType == JsonTokenType.StartArray
+                ? StrictJson.ReadItems<IReadOnlyList<ColumnValue>>(ref reader, where, ReadRow)
+                : [ReadRow(ref reader, where)];
         return rows.Count > 0 ? rows : throw StrictJson.Bad($"\"{where}\" is empty; it needs at least one row.");
     }
 
@@ -81,14 +74,10 @@ internal static class StructuredJson
     public static List<string> ReadNames(ref Utf8JsonReader reader, string where)
     {
         StrictJson.Expect(ref reader, JsonTokenType.StartArray, $"\"{where}\"", "an array of columns");
-        var names = new List<string>();
         var seen = new HashSet<string>(Identifier.Comparer);
-        while (reader.Read() && reader.TokenType != JsonTokenType.EndArray)
-        {
-            var name = StrictJson.ReadText(ref reader, $"{where}[{names.Count}]");
-            names.Add(seen.Add(name) ? name : throw Twice($"{where}[{names.Count}]"));
-        }
-
+        var names = StrictJson.ReadItems(ref reader, where, (ref r, at) =>
+            StrictJson.ReadText(ref r, at) is var name && seen.Add(name) ? name : throw Twice(at)
+        );
         return names.Count > 0 ? names : throw StrictJson.Bad($"\"{where}\" is empty; omit it to return all columns.");
     }
 
@@ -96,17 +85,10 @@ internal static class StructuredJson
     /// <exception cref="RequestRejectedException">The value is invalid.</exception>
     public static List<Ordering> ReadOrder(ref Utf8JsonReader reader, string where)
     {
-        if (reader.TokenType != JsonTokenType.StartArray)
-        {
-            return [ReadOrdering(ref reader, where)];
-        }
-
-        var order = new List<Ordering>();
-        while (reader.Read() && reader.TokenType != JsonTokenType.EndArray)
-        {
-            order.Add(ReadOrdering(ref reader, $"{where}[{order.Count}]"));
-        }
-
+        var order =
+            reader.TokenType == JsonTokenType.StartArray
+                ? StrictJson.ReadItems(ref reader, where, ReadOrdering)
+                : [ReadOrdering(ref reader, where)];
         return order.Count > 0 ? order : throw StrictJson.Bad($"\"{where}\" is empty; omit it if the order does not matter.");
     }
 
@@ -127,10 +109,8 @@ internal static class StructuredJson
         }
 
         var order = new List<Ordering>();
-        while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
+        while (StrictJson.ReadName(ref reader) is { } column)
         {
-            var column = reader.GetString()!;
-            reader.Read();
             order.Add(
                 new(
                     column,
@@ -199,13 +179,7 @@ internal static class StructuredJson
     private static List<SqlValue> ReadValues(ref Utf8JsonReader reader, string where)
     {
         StrictJson.Expect(ref reader, JsonTokenType.StartArray, $"\"{where}\"", "an array of values");
-        var values = new List<SqlValue>();
-        while (reader.Read() && reader.TokenType != JsonTokenType.EndArray)
-        {
-            values.Add(StrictJson.ReadValue(ref reader, $"{where}[{values.Count}]"));
-        }
-
-        return values;
+        return StrictJson.ReadItems(ref reader, where, StrictJson.ReadValue);
     }
 
     private static List<SqlValue> ReadRange(ref Utf8JsonReader reader, string where)
@@ -256,18 +230,9 @@ internal static class StructuredJson
             ? value.Text
             : SqlLiteral.Of(value, where);
 
-    /// <summary>Reads the next name of an object and moves to its value. Returns null at the object's end.</summary>
-    private static string? ReadName(ref Utf8JsonReader reader, string where, HashSet<string> seen)
-    {
-        if (!reader.Read() || reader.TokenType != JsonTokenType.PropertyName)
-        {
-            return null;
-        }
-
-        var name = reader.GetString()!;
-        reader.Read();
-        return seen.Add(name) ? name : throw Twice($"{where}.{name}");
-    }
+    /// <summary>Like <see cref="StrictJson.ReadName"/>, but rejects a name that is repeated.</summary>
+    private static string? ReadName(ref Utf8JsonReader reader, string where, HashSet<string> seen) =>
+        StrictJson.ReadName(ref reader) is var name && (name is null || seen.Add(name)) ? name : throw Twice($"{where}.{name}");
 
     /// <summary>Whether the reader is at a blob. It is passed by value, so the caller's reader does not move.</summary>
     private static bool IsBlob(Utf8JsonReader reader) =>

@@ -128,7 +128,7 @@ internal static class StructuredSql
     }
 
     private static RequestRejectedException OtherColumns(int row, string difference) =>
-        Bad(
+        StrictJson.Bad(
             $"\"data[{row}]\" has {difference}; all rows of an insert must have the same columns. {NothingDone} Add "
                 + "the missing columns (null is allowed), or insert the row separately."
         );
@@ -259,6 +259,4 @@ internal static class StructuredSql
                 $"The command has {values.Count} values; the limit for a statement is {ParametersMax}. {NothingDone} Split the command."
             ),
         };
-
-    private static RequestRejectedException Bad(string detail) => new(FailureCode.BadRequest, detail);
 }
