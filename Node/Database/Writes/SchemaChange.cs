@@ -1,3 +1,4 @@
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Engine;
 using DistDb.Node.Engine.Changes;
@@ -8,21 +9,16 @@ namespace DistDb.Node.Database.Writes;
 
 /// <summary>
 /// One execution of a schema statement. After the statement, this class makes the new definitions identical on all replicas, and rejects
-/// definitions that could make later writes fail inside SQLite or differ between replicas. Create it right before the statement runs,
-/// because it compares the new schema with the schema at that moment.
+/// definitions that could make later writes fail inside SQLite or differ between replicas. It also decides whether SQLite must read the
+/// schema again.
 /// </summary>
 /// <param name="statement">The statement. It need not stay compiled.</param>
-/// <param name="isLegacyAlterTable">See <see cref="TransactionSettings.IsLegacyAlterTable"/>.</param>
-/// <param name="addition">The rows that the statement will add; null if it may change others.</param>
-/// <param name="mayKeepSchema">Whether SQLite's copy of the schema is right so far, and stays right if the statement has no effect.</param>
 internal sealed class SchemaChange(
     Connection connection,
     WriterSchema schema,
     DatabaseOptions options,
-    PreparedStatement statement,
-    bool isLegacyAlterTable,
-    SchemaAddition? addition,
-    bool mayKeepSchema
+    ChangeCapture changes,
+    PreparedStatement statement
 )
 {
     /// <summary>
@@ -38,10 +34,13 @@ internal sealed class SchemaChange(
         WHERE v.type = 'table' AND v.rootpage = 0 AND v.name = substr(used.name, 1, length(v.name)) COLLATE NOCASE
         """;
 
-    private readonly long _versionBefore = schema.ReadVersion(statement.Kind);
-    private readonly AlterTableCheck? _alterTable =
-        statement.Summary.Operation == "ALTER TABLE" && !isLegacyAlterTable ? new(connection, statement.Sql) : null;
+    // The rows that the statement will add; null if it may change others.
+    private SchemaAddition? _addition;
 
+    // Whether SQLite's copy of the schema is right so far, and stays right if the statement has no effect.
+    private bool _mayKeepSchema;
+    private long _versionBefore;
+    private AlterTableCheck? _alterTable;
     private bool _hasChanged;
 
     /// <summary>After <see cref="Check"/> has passed: whether SQLite need not read the schema again.</summary>
@@ -50,8 +49,37 @@ internal sealed class SchemaChange(
     private bool IsTemporary => statement.Kind == StatementKind.TemporarySchema;
 
     /// <summary>Whether a schema statement is <c>ANALYZE</c>. A database's first one is summarized as creating sqlite_stat1.</summary>
-    public static bool IsAnalyze(PreparedStatement statement) =>
+    private static bool IsAnalyze(PreparedStatement statement) =>
         statement is { Kind: StatementKind.Schema, Summary: { Operation: "ANALYZE" } or { Table: "sqlite_stat1" } };
+
+    /// <summary>Announces the change. Call it before the statement's virtual tables are opened for writing.</summary>
+    /// <param name="wasTainted"><see cref="WriterSchema.IsTainted"/> before the statement was compiled.</param>
+    public void Prepare(bool wasTainted)
+    {
+        connection.HasUsedTemporaryTables |= IsTemporary;
+        _addition = SchemaAddition.Begin(connection, statement.Sql);
+
+        // Other statements, such as ANALYZE, have an effect even if the schema's version stays the same.
+        _mayKeepSchema = !wasTainted && new StatementShape(statement.Sql).Verb is "CREATE" or "DROP" && schema.MayBeKept;
+        if (_mayKeepSchema)
+        {
+            schema.IsTainted = true;
+        }
+        else
+        {
+            schema.OnChanging(IsAnalyze(statement));
+        }
+
+        changes.OnSchemaChanging(_addition);
+    }
+
+    /// <summary>Must be called right before the statement runs, because the new schema is compared with the one at that moment.</summary>
+    /// <param name="isLegacyAlterTable">See <see cref="TransactionSettings.IsLegacyAlterTable"/>.</param>
+    public void Begin(bool isLegacyAlterTable)
+    {
+        _versionBefore = schema.ReadVersion(statement.Kind);
+        _alterTable = statement.Summary.Operation == "ALTER TABLE" && !isLegacyAlterTable ? new(connection, statement.Sql) : null;
+    }
 
     /// <summary>Completes and checks the schema after the statement has succeeded.</summary>
     /// <param name="mode">Unless the statement is replayed, it must also pass the checks that only the leader makes.</param>
@@ -66,13 +94,13 @@ internal sealed class SchemaChange(
         }
 
         _hasChanged = _versionBefore != schema.ReadVersion(statement.Kind);
-        KeepsSchema = mayKeepSchema && (!_hasChanged || addition?.NeedsReload(connection) == false);
+        KeepsSchema = _mayKeepSchema && (!_hasChanged || _addition?.NeedsReload(connection) == false);
         if (!KeepsSchema)
         {
             schema.OnChanging();
         }
 
-        var failure = (KeepsSchema ? schema.CheckAddition(_hasChanged ? addition : null, statement.Sql) : schema.CheckChange())
+        var failure = (KeepsSchema ? schema.CheckAddition(_hasChanged ? _addition : null, statement.Sql) : schema.CheckChange())
             ?? (_hasChanged ? Complete() : null)
             ?? PortableSchema.Check(connection, statement.Sql, statement.Summary.Table)
             ?? _alterTable?.Finish(schema.Reload);
@@ -86,10 +114,21 @@ internal sealed class SchemaChange(
         return connection.Limit.Exceeded ?? failure ?? (connection.Limit.HasPassed ? SqliteErrors.Interrupted : null);
     }
 
-    /// <summary>Adds the statement to the captured changes if it had an effect. Call it after <see cref="Check"/> has passed.</summary>
+    /// <summary>Keeps or reloads the schema, and captures the statement as a change, after <see cref="Check"/> has passed.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public void AddTo(ChangeCapture changes)
+    public void Accept()
     {
+        if (KeepsSchema)
+        {
+            schema.OnKept();
+        }
+        else if (schema.HasVirtualTables)
+        {
+            // Virtual tables read the statistics and other tables' columns when they are opened. Without a reload, a replica that had
+            // not opened them before this statement would see the new values, and the leader the old values.
+            schema.Reload();
+        }
+
         // The table that ANALYZE creates is internal.
         if (!_hasChanged || IsTemporary || (statement.Summary.Table is { } name && ChangedTable.IsInternal(name)))
         {

@@ -350,27 +350,8 @@ internal sealed class StatementExecutor(
             return unfinished;
         }
 
-        SchemaAddition? addition = null;
-        var mayKeepSchema = false;
-        if (prepared.Kind.ChangesSchema())
-        {
-            connection.HasUsedTemporaryTables |= prepared.Kind == StatementKind.TemporarySchema;
-            addition = SchemaAddition.Begin(connection, prepared.Sql);
-
-            // Other statements, such as ANALYZE, have an effect even if the schema's version stays the same.
-            mayKeepSchema = !run.WasTainted && new StatementShape(prepared.Sql).Verb is "CREATE" or "DROP" && schema.MayBeKept;
-            if (mayKeepSchema)
-            {
-                schema.IsTainted = true;
-            }
-            else
-            {
-                schema.OnChanging(SchemaChange.IsAnalyze(prepared));
-            }
-
-            changes.OnSchemaChanging(addition);
-        }
-
+        run.SchemaChange = prepared.Kind.ChangesSchema() ? new(connection, schema, options, changes, prepared) : null;
+        run.SchemaChange?.Prepare(run.WasTainted);
         var virtualTables = schema.VirtualTables;
         var written = virtualTables.WrittenBy(prepared);
         foreach (var name in written)
@@ -382,9 +363,7 @@ internal sealed class StatementExecutor(
             }
         }
 
-        run.SchemaChange = prepared.Kind.ChangesSchema()
-            ? new(connection, schema, options, prepared, _settings.IsLegacyAlterTable, addition, mayKeepSchema)
-            : null;
+        run.SchemaChange?.Begin(_settings.IsLegacyAlterTable);
         connection.WatchedRow = run is { InsertedTable: { } table, Statement.ExpectedKeys.Rowid: { } told } ? new(table, told) : null;
         var failure = _runner.Run(prepared, run.Statement.Parameters, Scope.CollectsRows, out run.Result, run.Observer)
             ?? _guard.End(prepared, Scope.Mode)
@@ -476,18 +455,7 @@ internal sealed class StatementExecutor(
         var result = run.Failure is null ? AddKeys(run, run.Result ?? new(0, connection.LastInsertId, null)) : null;
         if (run is { Failure: null, SchemaChange: { } change })
         {
-            if (change.KeepsSchema)
-            {
-                schema.OnKept();
-            }
-            else if (schema.HasVirtualTables)
-            {
-                // Virtual tables read the statistics and other tables' columns when they are opened. Without a reload, a replica that had
-                // not opened them before this statement would see the new values, and the leader the old values.
-                schema.Reload();
-            }
-
-            change.AddTo(changes);
+            change.Accept();
             if (
                 Scope.Mode == ExecutionMode.Proposal
                 && run.Prepared!.Summary.Operation == "CREATE INDEX"

@@ -144,10 +144,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
 
         // Until the commit, SQLite closes the virtual tables at any rollback to a savepoint.
         _virtualTables?.OnClosed();
-
-        // Compiling the search takes longer than the statement itself.
-        var mayHaveFault = HasVirtualTables || sql.Contains(InternalSchema.Prefix, StringComparison.OrdinalIgnoreCase);
-        return mayHaveFault && FindFault(rows) is { } found ? new(FailureCode.Forbidden, SchemaFault.Explain(found)) : null;
+        return SchemaFault.IsPossible(sql, HasVirtualTables) ? RejectFault(rows) : null;
     }
 
     /// <summary>Checks the schema after a schema statement.</summary>
@@ -163,9 +160,9 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
         }
 
         // This must be next, because a savepoint makes virtual tables write to their shadow tables.
-        if (FindFault(SchemaAddition.Everything) is { } found)
+        if (RejectFault(SchemaAddition.Everything) is { } fault)
         {
-            return new(FailureCode.Forbidden, SchemaFault.Explain(found));
+            return fault;
         }
 
         // A virtual table only learns of savepoints that began after it was created. Without one, SQLite would not report the write's
@@ -294,6 +291,9 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     /// </summary>
     private void PublishStatistics() =>
         connection.EditSchema(FormattableString.Invariant($"PRAGMA schema_version = {unchecked((int)ReadVersion() + 1)}"));
+
+    private Failure? RejectFault(SchemaAddition rows) =>
+        FindFault(rows) is { } found ? new(FailureCode.Forbidden, SchemaFault.Explain(found)) : null;
 
     private string? FindFault(SchemaAddition rows)
     {

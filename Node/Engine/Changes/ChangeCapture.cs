@@ -135,7 +135,7 @@ internal sealed unsafe class ChangeCapture(Connection connection)
             _tables.Clear();
         }
 
-        (_unloaded, _lastName, _last) = (_unloaded?.After < rows.After ? _unloaded : rows, [], null);
+        (_unloaded, _lastName, _last) = (rows.And(_unloaded), [], null);
     }
 
     /// <summary>Loads missing table definitions, because SQLite cannot be queried during a statement.</summary>

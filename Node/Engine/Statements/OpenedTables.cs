@@ -40,7 +40,7 @@ internal sealed unsafe partial class OpenedTables(Connection connection)
             _namesInSchema.Clear();
         }
 
-        _unread = _unread?.After < rows.After ? _unread : rows;
+        _unread = rows.And(_unread);
     }
 
     /// <summary>Checks a statement that SQLite can compile, without executing it. Another statement may be running.</summary>

@@ -47,6 +47,9 @@ internal readonly record struct SchemaAddition(long After)
             : null;
     }
 
+    /// <summary>The rows of this addition and of another one.</summary>
+    public SchemaAddition And(SchemaAddition? other) => new(Math.Min(After, other?.After ?? After));
+
     /// <summary>Whether SQLite must read the schema again, so that this connection plans statements like a new one.</summary>
     /// <exception cref="StorageFailedException">The schema cannot be read.</exception>
     public bool NeedsReload(Connection connection) =>

@@ -25,6 +25,13 @@ internal static class SchemaFault
             """
         );
 
+    /// <summary>
+    /// Whether <see cref="Find"/> can select what a <c>CREATE</c> statement has added. Compiling that search takes longer than the
+    /// statement itself.
+    /// </summary>
+    public static bool IsPossible(string sql, bool hasVirtualTables) =>
+        hasVirtualTables || sql.Contains(InternalSchema.Prefix, StringComparison.OrdinalIgnoreCase);
+
     /// <summary>Converts such a clause to an error message.</summary>
     public static string Explain(string found) => $"The {found}, which is reserved for internal use.";
 }
