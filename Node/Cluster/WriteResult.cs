@@ -4,7 +4,7 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Cluster;
 
 /// <summary>The result of a client's write.</summary>
-internal abstract record WriteResult
+internal closed record WriteResult
 {
     /// <summary>The write is committed, and applied on this node.</summary>
     /// <param name="Results">One for each statement.</param>

@@ -142,7 +142,6 @@ internal static class ClusterEndpoints
                 ApiJsonContext.Default.VerificationStatus
             ),
             VerifyAnswer.NotDone { Failure: var failure } => Problem.ToResult(failure),
-            var answer => throw new System.Diagnostics.UnreachableException(answer.GetType().Name),
         };
     }
 

@@ -30,7 +30,7 @@ internal readonly record struct HranaOutcome(StatementResult? Result, HranaFailu
 }
 
 /// <summary>The condition for executing a step of a batch.</summary>
-internal abstract record HranaCondition
+internal closed record HranaCondition
 {
     public sealed record Ok(int Step) : HranaCondition;
 
@@ -55,6 +55,5 @@ internal abstract record HranaCondition
             All { Conditions: var conditions } => conditions.All(c => c.Holds(outcomes, isAutocommit)),
             Any { Conditions: var conditions } => conditions.Any(c => c.Holds(outcomes, isAutocommit)),
             IsAutocommit => isAutocommit,
-            _ => throw new System.Diagnostics.UnreachableException(GetType().Name),
         };
 }

@@ -115,7 +115,6 @@ internal sealed class QueryEndpoint(
                 QueryOutcome.Read(var index, var first, var rest, var limit) => rows.SendAsync(context, index, first, rest, started, limit),
                 QueryOutcome.Ended(var result) => AnswerAsync(context, request, result, started),
                 QueryOutcome.Queued(var write) => AnswerAsync(context, write),
-                var outcome => throw new UnreachableException(outcome.GetType().Name),
             }
         );
     }
@@ -148,7 +147,6 @@ internal sealed class QueryEndpoint(
             ),
             WriteResult.Tentative tentative => AnswerAsync(context, request, tentative.Index, tentative.Results, tentative, started),
             WriteResult.NotDone { Failure: var failure } => FailAsync(context, request, failure),
-            _ => throw new UnreachableException(result.GetType().Name),
         };
 
     private static ValueTask WriteResultsAsync(

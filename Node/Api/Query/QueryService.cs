@@ -12,7 +12,7 @@ using DistDb.Node.Requests.Reads;
 namespace DistDb.Node.Api.Query;
 
 /// <summary>What has become of a <see cref="QueryRequest"/>.</summary>
-internal abstract record QueryOutcome
+internal closed record QueryOutcome
 {
     /// <summary>It has read rows.</summary>
     /// <param name="Index">The log index that they reflect.</param>

@@ -4,7 +4,7 @@ namespace DistDb.Node.Api.Structured;
 
 /// <summary>A command that names a table and its columns instead of SQL. <see cref="StructuredSql"/> converts it to statements.</summary>
 /// <param name="Table">The table or view, as sent by the client.</param>
-internal abstract record StructuredCommand(string Table);
+internal closed record StructuredCommand(string Table);
 
 /// <param name="Columns">The columns in order; at least one.</param>
 /// <param name="IfNotExists">Whether an existing table is no error.</param>

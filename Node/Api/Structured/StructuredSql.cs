@@ -30,7 +30,6 @@ internal static class StructuredSql
             UpdateCommand update => [Update(update)],
             DeleteCommand delete => [Delete(delete)],
             SearchCommand search => [Search(search)],
-            _ => throw new System.Diagnostics.UnreachableException(command.GetType().Name),
         };
 
     private static string CreateTable(CreateTableCommand command) =>

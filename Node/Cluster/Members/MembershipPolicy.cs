@@ -181,7 +181,6 @@ internal static class MembershipPolicy
             JoinChange join => membership.Find(join.Node)?.LogId == join.LogId,
             RemoveChange remove => membership.Find(remove.Node) is null,
             AddressChange address => membership.Find(address.Node)?.Address == address.Address,
-            _ => throw new System.Diagnostics.UnreachableException(change.GetType().Name),
         };
 
     /// <summary>

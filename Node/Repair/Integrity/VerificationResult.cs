@@ -133,7 +133,7 @@ internal enum ComparisonVerdict
 internal sealed record TableDifference(string Database, string Table, IReadOnlyList<NodeId> Nodes, string Detail);
 
 /// <summary>The outcome of a request to verify.</summary>
-internal abstract record VerifyAnswer
+internal closed record VerifyAnswer
 {
     /// <summary>The verification finished.</summary>
     public sealed record Done(VerificationResult Result) : VerifyAnswer;
