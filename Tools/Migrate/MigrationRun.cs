@@ -174,14 +174,13 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
             var position = state.AppliedCount!.Value;
             try
             {
+                var transaction = new MigrationTransaction(databases, state.Database, isRehearsal: mode == MigrationMode.Check);
+                var losses = await transaction.RunAsync(folder, position, cancellation);
                 if (mode == MigrationMode.Check)
                 {
-                    state.Losses = await MigrationTransaction.RehearseAsync(databases, state.Database, folder, position, cancellation);
-                    state.HasSucceeded = true;
+                    (state.Losses, state.HasSucceeded) = (losses, true);
                     return;
                 }
-
-                await MigrationTransaction.ApplyAsync(databases, state.Database, folder, position, cancellation);
                 (state.AppliedCount, state.Version, state.HasSucceeded) = (position + 1, folder.Files[position].Record.Name, true);
                 failureCount = 0;
             }

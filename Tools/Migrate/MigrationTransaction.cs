@@ -15,61 +15,29 @@ namespace DistDb.Tools.Migrate;
 /// <item>There are too many statements for one request.</item>
 /// </list>
 /// </summary>
-internal sealed class MigrationTransaction
+internal sealed class MigrationTransaction(MatchingDatabases databases, DatabaseAnswer database, bool isRehearsal)
 {
     /// <summary>In a write, this fails if a deferred foreign key is violated, as a commit does.</summary>
     private static readonly MigrationStatement _checkDeferred = new(new($"PRAGMA {Pragma.DeferForeignKeys} = OFF", []));
 
-    private readonly MatchingDatabases _databases;
-    private readonly DatabaseAnswer _database;
-    private readonly bool _isRehearsal;
     private readonly List<MigrationStep> _steps = [];
-
-    private MigrationTransaction(MatchingDatabases databases, DatabaseAnswer database, bool isRehearsal) =>
-        (_databases, _database, _isRehearsal) = (databases, database, isRehearsal);
 
     /// <summary>Even an INSERT can delete rows, through a trigger or a conflict.</summary>
     private bool CountsRows =>
-        _isRehearsal
+        isRehearsal
         && _steps.Exists(step => step.Statement is { Line: not null } and ({ Statement.ChangesRows: true } or { DroppedTable: not null }));
 
-    /// <summary>Applies and records a file.</summary>
-    /// <param name="position">Its position in the directory, which must be the number of files that the database has applied.</param>
+    /// <summary>Applies and records a file. A rehearsal executes it and all files after it, and rolls them back.</summary>
+    /// <param name="first">Its position in the directory, which must be the number of files that the database has applied.</param>
+    /// <returns>The tables that a rehearsal would drop, or leave with fewer rows.</returns>
     /// <exception cref="MigrationException">It failed.</exception>
-    public static Task ApplyAsync(
-        MatchingDatabases databases,
-        DatabaseAnswer database,
-        MigrationFolder folder,
-        int position,
-        CancellationToken cancellation
-    ) => new MigrationTransaction(databases, database, isRehearsal: false).RunAsync(folder, position, 1, cancellation);
-
-    /// <summary>Executes a file and all after it, and rolls them back.</summary>
-    /// <inheritdoc cref="ApplyAsync" path="/*[not(self::summary)]"/>
-    /// <returns>The tables that they would drop, or leave with fewer rows.</returns>
-    public static Task<List<TableLoss>> RehearseAsync(
-        MatchingDatabases databases,
-        DatabaseAnswer database,
-        MigrationFolder folder,
-        int position,
-        CancellationToken cancellation
-    ) =>
-        new MigrationTransaction(databases, database, isRehearsal: true).RunAsync(
-            folder,
-            position,
-            folder.Files.Count - position,
-            cancellation
-        );
-
-    private async Task<List<TableLoss>> RunAsync(MigrationFolder folder, int first, int count, CancellationToken cancellation)
+    public async Task<List<TableLoss>> RunAsync(MigrationFolder folder, int first, CancellationToken cancellation)
     {
-        foreach (var position in Enumerable.Range(first, count))
+        foreach (var position in Enumerable.Range(first, isRehearsal ? folder.Files.Count - first : 1))
         {
             var file = folder.Files[position];
             var statements = MigrationTable.Add(folder, position).Select(record => new MigrationStatement(record)).Concat(file.Statements);
-            _steps.AddRange(
-                statements.Concat(_isRehearsal ? [.. file.Resets, _checkDeferred] : []).Select(s => new MigrationStep(file, s))
-            );
+            _steps.AddRange(statements.Concat(isRehearsal ? [.. file.Resets, _checkDeferred] : []).Select(s => new MigrationStep(file, s)));
         }
 
         // Files that were applied are not checked, because they cannot be changed.
@@ -81,8 +49,8 @@ internal sealed class MigrationTransaction
             }
         }
 
-        await using var connection = _databases.Open(_database.Name);
-        var needsChecks = _steps.Exists(step => CheckedExecution.IsNeededFor(step.Statement, _database));
+        await using var connection = databases.Open(database.Name);
+        var needsChecks = _steps.Exists(step => CheckedExecution.IsNeededFor(step.Statement, database));
         return !needsChecks && !CountsRows && await TryWriteAsync(connection, cancellation)
             ? []
             : await TransactAsync(connection, cancellation);
@@ -94,7 +62,7 @@ internal sealed class MigrationTransaction
         // With conditions, the provider sends all statements as they are, in one write.
         var conditions = new WriteConditions();
         conditions.ExpectedRows.AddRange(_steps.Select(_ => (long?)null));
-        if (_isRehearsal)
+        if (isRehearsal)
         {
             // This always fails. The leader rolls a failed write back, and never replicates it.
             conditions.Checks.Add(BoundStatement.Nothing with { ExpectedRows = 0 });
@@ -122,13 +90,13 @@ internal sealed class MigrationTransaction
         try
         {
             var before = CountsRows ? await TableSizes.ReadAsync(connection, cancellation) : null;
-            var execution = new CheckedExecution(connection, _database, _isRehearsal);
+            var execution = new CheckedExecution(connection, database, isRehearsal);
             foreach (var steps in _steps.GroupBy(step => step.File))
             {
                 await execution.RunFileAsync(file = steps.Key, steps, cancellation);
             }
 
-            if (!_isRehearsal)
+            if (!isRehearsal)
             {
                 await transaction.CommitAsync(cancellation);
             }
