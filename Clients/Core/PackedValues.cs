@@ -51,9 +51,5 @@ internal sealed class PackedValues : IReadOnlyList<SqlValue>
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    private SqlValue[] Unpack()
-    {
-        var reader = new WireReader(_bytes);
-        return reader.ReadValues(Count);
-    }
+    private SqlValue[] Unpack() => new WireReader(_bytes).ReadValues(Count);
 }

@@ -67,30 +67,19 @@ internal sealed class StatementSplitter
     }
 
     /// <summary>Whether a text ends outside of a statement and a block comment.</summary>
-    public static bool IsComplete(string text)
-    {
-        var splitter = new StatementSplitter();
-        foreach (var _ in splitter.Add(text)) { }
-
-        return splitter.IsBetween;
-    }
+    public static bool IsComplete(string text) => After(text).IsBetween;
 
     /// <summary>
     /// Returns the statement in a form to which more text can be appended: closes a comment at its end, which would hide that text.
     /// </summary>
     /// <param name="sql">A single statement without its semicolon, from a user or from <c>sqlite_master</c>.</param>
-    public static string CloseComment(string sql)
-    {
-        var splitter = new StatementSplitter();
-        foreach (var _ in splitter.Add(sql)) { }
-
-        return splitter._state switch
+    public static string CloseComment(string sql) =>
+        After(sql)._state switch
         {
             State.LineComment => $"{sql}\n",
             State.BlockComment => $"{sql} */",
             _ => sql,
         };
-    }
 
     /// <summary>Adds the next part of the text.</summary>
     /// <returns>The statements that are now complete.</returns>
@@ -124,6 +113,13 @@ internal sealed class StatementSplitter
         var rest = HasBegun ? Finish() : (ScriptStatement?)null;
         _state = State.Plain;
         return rest;
+    }
+
+    private static StatementSplitter After(string text)
+    {
+        var splitter = new StatementSplitter();
+        foreach (var _ in splitter.Add(text)) { }
+        return splitter;
     }
 
     private ScriptStatement Finish()

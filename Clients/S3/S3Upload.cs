@@ -36,19 +36,7 @@ internal sealed class S3Upload(S3Store store, string name, long bytesExpected, T
     /// <summary>Whether even a small object is sent as a part.</summary>
     public bool AlwaysUsesParts { get; init; }
 
-    public override bool CanRead => false;
-
-    public override bool CanSeek => false;
-
-    public override bool CanWrite => true;
-
     public override long Length => _bytes;
-
-    public override long Position
-    {
-        get => _bytes;
-        set => throw new NotSupportedException();
-    }
 
     /// <exception cref="ObjectStoreException">The store failed for too long, or rejected the part.</exception>
     public override async ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
@@ -67,9 +55,6 @@ internal sealed class S3Upload(S3Store store, string name, long bytesExpected, T
             buffer = buffer[count..];
         }
     }
-
-    public override Task WriteAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
-        WriteAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
 
     public override async Task<long> CompleteAsync(CancellationToken cancellationToken)
     {
@@ -127,16 +112,6 @@ internal sealed class S3Upload(S3Store store, string name, long bytesExpected, T
     }
 
     public override Task FlushAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public override void Flush() { }
-
-    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
 
     private async Task SendPartAsync(CancellationToken cancellationToken)
     {

@@ -118,10 +118,7 @@ internal sealed partial class BackupMaker(
     {
         try
         {
-            if (Directory.Exists(folder))
-            {
-                TemporaryFile.DeleteFolder(folder);
-            }
+            TemporaryFile.DeleteFolder(folder);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

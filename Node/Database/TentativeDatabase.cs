@@ -85,13 +85,7 @@ internal sealed class TentativeDatabase : IDisposable
 
     /// <summary>Deletes the directory of a closed copy, if it exists.</summary>
     /// <exception cref="IOException">It cannot be deleted.</exception>
-    public static void DeleteFolderOf(string path)
-    {
-        if (System.IO.Path.GetDirectoryName(path) is var folder && Directory.Exists(folder))
-        {
-            FileRemoval.DeleteFolder(folder);
-        }
-    }
+    public static void DeleteFolderOf(string path) => FileRemoval.DeleteFolderIfExists(System.IO.Path.GetDirectoryName(path)!);
 
     private static StatementResult[] HideRowids(IReadOnlyList<StatementResult> results)
     {

@@ -24,11 +24,7 @@ internal sealed partial class NodeFiles : IDisposable
         _folder = folder;
         _logger = logger;
         _lock = NodeLock.Acquire(folder.Path);
-        if (Directory.Exists(folder.TransferPath))
-        {
-            FileRemoval.DeleteFolder(folder.TransferPath);
-        }
-
+        FileRemoval.DeleteFolderIfExists(folder.TransferPath);
         Disk = DiskAccount.Open(folder.Path, $"node {folder.Node}", runtime);
         Disk.KeepBallast();
     }

@@ -91,12 +91,9 @@ internal sealed class Replay(
         foreach (var result in results)
         {
             console.Error.WriteLine(
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"{result.Database}: as of {result.Point}; {result.EntryCount} "
-                        + $"{(result.EntryCount == 1 ? "entry" : "entries")} applied since the backup at entry "
-                        + $"{result.BackupIndex}."
-                )
+                $"{result.Database}: as of {result.Point}; {result.EntryCount} "
+                    + $"{(result.EntryCount == 1 ? "entry" : "entries")} applied since the backup at entry "
+                    + $"{result.BackupIndex}."
             );
         }
 

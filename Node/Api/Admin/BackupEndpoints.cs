@@ -365,10 +365,7 @@ internal sealed class BackupEndpoints(
         }
         finally
         {
-            if (Directory.Exists(folder))
-            {
-                TemporaryFile.DeleteFolder(folder);
-            }
+            TemporaryFile.DeleteFolder(folder);
         }
     }
 

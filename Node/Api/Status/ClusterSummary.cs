@@ -30,17 +30,11 @@ internal sealed record ClusterSummary(
         var text =
             hasMajority ? $"Node {status.Leader} is the leader, node {status.Master} is the master. "
             : present >= Quorum.Size(voters.Length) ? "There is currently no leader; requests are waiting. "
-            : string.Create(
-                CultureInfo.InvariantCulture,
-                $"Only {present} of {voters.Length} voters can be reached from node {status.Node}. This is not a "
-                    + $"majority, so writes fail, and so can reads that are not local. "
-            );
+            : $"Only {present} of {voters.Length} voters can be reached from node {status.Node}. This is not a "
+                + $"majority, so writes fail, and so can reads that are not local. ";
         text +=
             bad.Length == 0
-                ? string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"{(nodes.Length == 1 ? "The only node is" : $"All {nodes.Length} nodes are")} up."
-                )
+                ? $"{(nodes.Length == 1 ? "The only node is" : $"All {nodes.Length} nodes are")} up."
                 : string.Join(" ", bad.Select(node => $"Node {node.node.Id} is {node.Item2}."));
         return new(status, nodes, text, hasMajority && bad.Length == 0);
     }
@@ -52,10 +46,8 @@ internal sealed record ClusterSummary(
             { Status: null } => Up,
             { Status.Repair: { CatchingUp: true, DatabaseCount: var count } } => $"catching up ({count} databases to go)",
             { Status.Repair: not null } => "repairing",
-            { Status.Snapshot: { } snapshot } => string.Create(
-                CultureInfo.InvariantCulture,
-                $"receiving a snapshot ({100 * snapshot.ArrivedBytes / Math.Max(1, snapshot.TotalBytes)}%)"
-            ),
+            { Status.Snapshot: { } snapshot } =>
+                $"receiving a snapshot ({100 * snapshot.ArrivedBytes / Math.Max(1, snapshot.TotalBytes)}%)",
             { Status.Ready: false } => "not ready",
             _ => Up,
         };

@@ -116,11 +116,7 @@ internal sealed class ArchiveCheck(LogArchiveOptions options, NodeId node, ITime
     {
         // A process that was killed may have left it.
         var folder = Path.Combine(options.DraftFolder, $".check-node{node}");
-        if (Directory.Exists(folder))
-        {
-            FileRemoval.DeleteFolder(folder);
-        }
-
+        FileRemoval.DeleteFolderIfExists(folder);
         return new(folder, options.Keys, cancellationToken);
     }
 

@@ -116,9 +116,6 @@ internal sealed class ArchiveDownloads(string folder, BackupKeys? keys = null, C
             store.Dispose();
         }
 
-        if (Directory.Exists(folder))
-        {
-            FileRemoval.DeleteFolder(folder);
-        }
+        FileRemoval.DeleteFolderIfExists(folder);
     }
 }

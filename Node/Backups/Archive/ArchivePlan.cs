@@ -1,4 +1,3 @@
-using System.Globalization;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Writes;
@@ -274,12 +273,9 @@ internal sealed class ArchivePlan
         if (log.EndOfGapAfter(new(index)) is { } lacking)
         {
             throw new PointInTimeException(
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"The archive is missing the entries {index + 1} to {lacking}. Add the archives of other nodes, or use a backup that "
-                        + $"was made at entry {lacking} or later. The latest point that can be restored is "
-                        + $"{PointInTime.Describe(index, timeMs)}."
-                )
+                $"The archive is missing the entries {index + 1} to {lacking}. Add the archives of other nodes, or use a backup that "
+                    + $"was made at entry {lacking} or later. The latest point that can be restored is "
+                    + $"{PointInTime.Describe(index, timeMs)}."
             );
         }
 
@@ -287,12 +283,9 @@ internal sealed class ArchivePlan
         {
             var idle = idleUntilMs > timeMs ? $" Nothing was written until {PointInTimeTarget.Describe(idleUntilMs.Value)}." : "";
             throw new PointInTimeException(
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"The archive ends at {PointInTime.Describe(index, timeMs)}, before {target}.{idle} For a recent point, "
-                        + $"try again in a minute (--archive-every). Otherwise, add the archives of other nodes, or choose an earlier "
-                        + $"point or \"last\"."
-                )
+                $"The archive ends at {PointInTime.Describe(index, timeMs)}, before {target}.{idle} For a recent point, "
+                    + $"try again in a minute (--archive-every). Otherwise, add the archives of other nodes, or choose an earlier "
+                    + $"point or \"last\"."
             );
         }
     }

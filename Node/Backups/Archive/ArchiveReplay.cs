@@ -1,4 +1,3 @@
-using System.Globalization;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
@@ -173,11 +172,8 @@ internal sealed class ArchiveReplay : IDisposable
         if (_database is null)
         {
             throw new PointInTimeException(
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"The database \"{_name}\" did not exist at entry {index}: entry {_droppedAt} dropped it. To "
-                        + $"restore its last state, use entry {_droppedAt - 1}."
-                )
+                $"The database \"{_name}\" did not exist at entry {index}: entry {_droppedAt} dropped it. To "
+                    + $"restore its last state, use entry {_droppedAt - 1}."
             );
         }
 
@@ -188,11 +184,15 @@ internal sealed class ArchiveReplay : IDisposable
     {
         _database?.Dispose();
         _database = null;
+        CloseStaging();
+    }
+
+    private void CloseStaging()
+    {
         foreach (var staging in _staging.Values)
         {
             staging.Dispose();
         }
-
         _staging.Clear();
     }
 
@@ -224,13 +224,9 @@ internal sealed class ArchiveReplay : IDisposable
         }
 
         _options = _options with { Library = library };
-        foreach (var staging in _staging.Values)
-        {
-            staging.Dispose();
-        }
 
         // They are opened again by the next entry that writes to them.
-        _staging.Clear();
+        CloseStaging();
         if (_database is not null)
         {
             _database.Dispose();
@@ -285,11 +281,8 @@ internal sealed class ArchiveReplay : IDisposable
 
     private static PointInTimeException CannotPass(long index, string reason) =>
         new(
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"Entry {index} cannot be replayed, because {reason}. Points up to entry {index - 1} can be restored, and later points "
-                    + $"require a later backup."
-            )
+            $"Entry {index} cannot be replayed, because {reason}. Points up to entry {index - 1} can be restored, and later points "
+                + $"require a later backup."
         );
 
     /// <summary>Replaces the database's content by a file, or creates the database from it.</summary>
@@ -353,11 +346,8 @@ internal sealed class ArchiveReplay : IDisposable
 
     private PointInTimeException IsIncomplete(long index) =>
         new(
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"Entry {index} restored \"{_name}\" from a file that is incomplete in the archive, because its "
-                    + $"upload began before the archive. Use a backup from entry {index} or later, or choose a point up "
-                    + $"to entry {index - 1}."
-            )
+            $"Entry {index} restored \"{_name}\" from a file that is incomplete in the archive, because its "
+                + $"upload began before the archive. Use a backup from entry {index} or later, or choose a point up "
+                + $"to entry {index - 1}."
         );
 }

@@ -28,7 +28,6 @@ internal sealed class ArchiveSegmentWriter : IDisposable
     private readonly BackupKeys? _keys;
     private readonly long? _previousWrite;
     private readonly NodeId _node;
-    private readonly string _sqlite;
     private readonly string _draft;
 
     // The file in the archive that gets the final name. It differs from the draft if that must be encrypted first.
@@ -54,7 +53,7 @@ internal sealed class ArchiveSegmentWriter : IDisposable
         _keys = options.Keys;
         _previousWrite = previousWrite;
         _node = node;
-        _sqlite = sqlite;
+        Sqlite = sqlite;
         _draft = _archivedDraft = System.IO.Path.Combine(_folder, ArchiveSegment.DraftNameOf(timelineId, node, $"-{Guid.NewGuid():n}"));
         if (_keys is not null)
         {
@@ -100,7 +99,7 @@ internal sealed class ArchiveSegmentWriter : IDisposable
     }
 
     /// <summary>The fingerprint of the SQLite library that executed its entries.</summary>
-    public string Sqlite => _sqlite;
+    public string Sqlite { get; }
 
     /// <summary>The total size of the entries' data, in bytes.</summary>
     public long Bytes { get; private set; }
@@ -111,7 +110,7 @@ internal sealed class ArchiveSegmentWriter : IDisposable
     {
         var (entry, sqlite, _) = archived;
         Invariant.Check(_first is null || entry.Index == _last.Next, "a segment has no gaps");
-        Invariant.Check(sqlite == _sqlite, "all entries of a segment were executed by the same SQLite version");
+        Invariant.Check(sqlite == Sqlite, "all entries of a segment were executed by the same SQLite version");
         _insert.Parameters[0].Value = entry.Index.Value;
         _insert.Parameters[1].Value = entry.Term.Value;
         _insert.Parameters[2].Value = (long)entry.Kind;
@@ -146,7 +145,7 @@ internal sealed class ArchiveSegmentWriter : IDisposable
             _last.Value,
             _firstTimeMs,
             _lastTimeMs,
-            _sqlite,
+            Sqlite,
             timeline.Branch?.ToString(),
             _previousWrite
         );

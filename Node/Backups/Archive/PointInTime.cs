@@ -182,10 +182,7 @@ internal static class PointInTime
         if (target.Index < backup.Index || target.TimeMs < backup.TimeMs)
         {
             throw new PointInTimeException(
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"The backup was made at {Describe(backup.Index, backup.TimeMs)}, which is after {target}. Use an older backup."
-                )
+                $"The backup was made at {Describe(backup.Index, backup.TimeMs)}, which is after {target}. Use an older backup."
             );
         }
     }
@@ -273,11 +270,8 @@ internal static class PointInTime
                 : " The backup does not match the cluster's data, or the write is not deterministic. "
                     + "Use a later backup. If the nodes had extensions, add --extensions.";
             throw new PointInTimeException(
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"Entry {e.Entry} had a different result than in the cluster. {e.Message}{other} Points up to "
-                        + $"entry {e.Entry - 1} can be restored."
-                ),
+                $"Entry {e.Entry} had a different result than in the cluster. {e.Message}{other} Points up to "
+                    + $"entry {e.Entry - 1} can be restored.",
                 e
             );
         }

@@ -1,3 +1,4 @@
+using DistDb.Node.Database.Files;
 using DistDb.Node.Machine.Disk;
 
 namespace DistDb.Node.Backups.Encryption;
@@ -35,12 +36,7 @@ internal static class EncryptedFile
 
     /// <summary>Whether a file begins like an encrypted one.</summary>
     /// <exception cref="IOException">The file cannot be read.</exception>
-    public static bool HasSignature(string path)
-    {
-        Span<byte> start = stackalloc byte[ChunkCipher.Signature.Length];
-        using var file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite);
-        return start[..file.ReadAtLeast(start, start.Length, throwOnEndOfStream: false)].SequenceEqual(ChunkCipher.Signature);
-    }
+    public static bool HasSignature(string path) => DatabaseFile.StartsWith(path, ChunkCipher.Signature);
 
     /// <summary>Decrypts a file if it is encrypted.</summary>
     /// <param name="plainPath">A new file for the content. It is deleted after an error.</param>
@@ -104,24 +100,10 @@ internal static class EncryptedFile
         new($"The encrypted file is damaged or incomplete: the part that begins at byte {offset} is not authentic.");
 
     /// <summary>Collects the content, and writes each full chunk.</summary>
-    private sealed class ChunkWriter(Stream output, ChunkCipher cipher) : Stream
+    private sealed class ChunkWriter(Stream output, ChunkCipher cipher) : WriteOnlyStream
     {
         private readonly byte[] _chunk = new byte[BufferBytes];
         private int _count;
-
-        public override bool CanRead => false;
-
-        public override bool CanSeek => false;
-
-        public override bool CanWrite => true;
-
-        public override long Length => throw new NotSupportedException();
-
-        public override long Position
-        {
-            get => throw new NotSupportedException();
-            set => throw new NotSupportedException();
-        }
 
         public override async ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
         {
@@ -138,9 +120,6 @@ internal static class EncryptedFile
             }
         }
 
-        public override Task WriteAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
-            WriteAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
-
         /// <summary>Writes what was collected. If that is not a full chunk, it ends the file.</summary>
         public ValueTask WriteChunkAsync(CancellationToken cancellation)
         {
@@ -149,15 +128,5 @@ internal static class EncryptedFile
             cipher.Encrypt(chunk.Span);
             return output.WriteAsync(chunk, cancellation);
         }
-
-        public override void Flush() { }
-
-        public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-        public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-        public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-        public override void SetLength(long value) => throw new NotSupportedException();
     }
 }

@@ -1,7 +1,7 @@
 namespace DistDb.Node.Backups.ObjectStorage;
 
 /// <summary>Uploads the data written to this stream as one object, which becomes visible with <see cref="CompleteAsync"/>.</summary>
-internal abstract class ObjectUpload : Stream
+internal abstract class ObjectUpload : WriteOnlyStream
 {
     /// <summary>Makes the object visible, and checks that the store has it unchanged. A damaged object is deleted.</summary>
     /// <returns>The object's size.</returns>

@@ -46,8 +46,6 @@ internal sealed unsafe class RowHasher
                     var blob = sqlite.sqlite3_column_blob(statement, column);
                     AddBytes(new(blob, sqlite.sqlite3_column_bytes(statement, column)));
                     break;
-                default:
-                    break;
             }
         }
 

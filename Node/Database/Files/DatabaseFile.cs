@@ -25,9 +25,11 @@ internal static class DatabaseFile
 
     /// <summary>Whether a file starts like a SQLite database.</summary>
     /// <exception cref="IOException">The file cannot be read.</exception>
-    public static bool HasSignature(string path)
+    public static bool HasSignature(string path) => StartsWith(path, "SQLite format 3\0"u8);
+
+    /// <inheritdoc cref="HasSignature" path="/exception"/>
+    public static bool StartsWith(string path, ReadOnlySpan<byte> signature)
     {
-        var signature = "SQLite format 3\0"u8;
         Span<byte> start = stackalloc byte[signature.Length];
         using var file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite);
         return start[..file.ReadAtLeast(start, start.Length, throwOnEndOfStream: false)].SequenceEqual(signature);

@@ -42,11 +42,14 @@ internal static class TemporaryFile
         }
     }
 
-    /// <summary>Deletes a directory whose files are all such files.</summary>
-    /// <exception cref="IOException">It failed, or the directory does not exist.</exception>
+    /// <summary>Deletes a directory whose files are all such files, if it exists.</summary>
+    /// <exception cref="IOException">It failed.</exception>
     public static void DeleteFolder(string path)
     {
-        Array.ForEach(Directory.GetFiles(path), Delete);
-        FileRemoval.DeleteFolder(path);
+        if (Directory.Exists(path))
+        {
+            Array.ForEach(Directory.GetFiles(path), Delete);
+            FileRemoval.DeleteFolder(path);
+        }
     }
 }

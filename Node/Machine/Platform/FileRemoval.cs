@@ -21,6 +21,15 @@ internal static class FileRemoval
     /// <exception cref="IOException">It failed, or the directory does not exist.</exception>
     public static void DeleteFolder(string path) => HostSystem.Current.Remove(() => Directory.Delete(path, recursive: true));
 
+    /// <exception cref="IOException">It failed.</exception>
+    public static void DeleteFolderIfExists(string path)
+    {
+        if (Directory.Exists(path))
+        {
+            DeleteFolder(path);
+        }
+    }
+
     private static void Remove(string path, Action remove)
     {
         var handle =

@@ -1,4 +1,3 @@
-using System.Globalization;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Raft;
 
@@ -38,10 +37,8 @@ internal sealed class TableComparison(string database, NodeId reference, IReadOn
             (_, null) => $"only node {node} has it",
             ({ IsDamaged: true }, _) => $"node {node} cannot read it completely",
             (_, { IsDamaged: true }) => $"node {reference} cannot read it completely",
-            _ when actual.RowCount != expected.RowCount => string.Create(
-                CultureInfo.InvariantCulture,
-                $"{actual.RowCount} rows on node {node}, {expected.RowCount} on node {reference}"
-            ),
+            _ when actual.RowCount != expected.RowCount =>
+                $"{actual.RowCount} rows on node {node}, {expected.RowCount} on node {reference}",
             _ => $"different values on node {node} than on node {reference}",
         };
 }

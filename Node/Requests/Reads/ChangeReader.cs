@@ -1,4 +1,3 @@
-using System.Globalization;
 using DistDb.Node.Cluster;
 using DistDb.Node.Cluster.Consensus;
 using DistDb.Node.Commands;
@@ -76,12 +75,9 @@ internal sealed class ChangeReader(
                     end.Value,
                     new(
                         FailureCode.ChangesGone,
-                        string.Create(
-                            CultureInfo.InvariantCulture,
-                            $"Entry {from.Index} is beyond the end of this cluster's log ({end}): the index "
-                                + $"belongs to another cluster, or to the state before a restore. Read the tables again, "
-                                + $"then continue from the index of that response (X-DistDb-Index)."
-                        )
+                        $"Entry {from.Index} is beyond the end of this cluster's log ({end}): the index "
+                            + $"belongs to another cluster, or to the state before a restore. Read the tables again, "
+                            + $"then continue from the index of that response (X-DistDb-Index)."
                     )
                 );
         }
@@ -143,11 +139,8 @@ internal sealed class ChangeReader(
             FailureCode.ChangesGone,
             isOff
                 ? $"The change feed of \"{database}\" is disabled by the leader's settings (--changes-bytes 0)."
-                : string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"Some of the requested changes are no longer available: changes of \"{database}\" are kept "
-                        + $"from entry {oldest} on (--changes-bytes, --changes-age, or a purge). Read the tables again, "
-                        + $"then continue from the index of that response (X-DistDb-Index)."
-                )
+                : $"Some of the requested changes are no longer available: changes of \"{database}\" are kept "
+                    + $"from entry {oldest} on (--changes-bytes, --changes-age, or a purge). Read the tables again, "
+                    + $"then continue from the index of that response (X-DistDb-Index)."
         );
 }
