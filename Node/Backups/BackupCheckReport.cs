@@ -5,7 +5,6 @@ namespace DistDb.Node.Backups;
 /// <param name="Problems">Each damaged or missing file, and each gap in the archive, as a sentence. Empty if everything is intact.</param>
 /// <param name="Affected">The databases that have a damaged or missing backup, sorted. It contains <c>tokens.json</c> for the tokens.
 /// Problems that concern all databases, such as those of a list or of the archive, add no name.</param>
-/// <param name="BackupCount">The number of backups that were read.</param>
 /// <param name="SegmentCount">The number of archive files that were read.</param>
 /// <param name="Branches">The timelines among which <c>--restore-from</c> would have to choose; empty if a single file was checked.</param>
 /// <param name="DamagedInUse">The damaged objects that the next backup would share, unless it reads them back or they are deleted.</param>
@@ -22,7 +21,6 @@ internal sealed record BackupCheckReport(
 );
 
 /// <summary>The result of a trial restore.</summary>
-/// <param name="DatabaseCount">The number of databases that were restored.</param>
 /// <param name="Index">The last entry that they contain.</param>
 internal sealed record ReplayedBackup(int DatabaseCount, long Index);
 

@@ -59,7 +59,6 @@ internal static class BackupRetention
 
     /// <summary>The other timelines that have recently stored a backup in the target, at a time when this one existed.</summary>
     /// <param name="backups">All backups in the target.</param>
-    /// <param name="startedAt">When this node was started.</param>
     public static List<string> FindOtherWriters(
         IReadOnlyList<BackupName> backups,
         Timeline timeline,

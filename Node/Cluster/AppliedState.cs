@@ -8,7 +8,6 @@ namespace DistDb.Node.Cluster;
 
 /// <summary>The part of the cluster's state that decides what a write may do. Immutable.</summary>
 /// <param name="Phase">How far the start of the cluster has progressed.</param>
-/// <param name="SchemaPolicy">Which nodes accept schema changes.</param>
 /// <param name="Tokens">
 /// The tokens, or null if this node has not loaded any yet. While the databases are being replaced, the previous tokens apply.
 /// </param>

@@ -31,7 +31,6 @@ internal sealed class CompactionTimer(TimeProvider time)
     /// <param name="isUrgent">Whether a client is waiting. If so, the usual delay after a change is skipped.</param>
     public void Request(bool isUrgent) => _next = (isUrgent ? null : _next) ?? time.DeadlineAfter(TimeSpan.Zero);
 
-    /// <param name="hadWork">Whether the step found work to do.</param>
     public void EndStep(bool hadWork)
     {
         _next =

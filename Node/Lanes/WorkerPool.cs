@@ -130,7 +130,6 @@ internal sealed class WorkerPool(int parallelMax, Action start, TimeProvider tim
     }
 
     /// <summary>Finds a worker for a step that can begin, or for the end of a delay. Starts one if all are busy.</summary>
-    /// <param name="hasStep">Whether a step can begin now.</param>
     /// <param name="dueIn">When a pacer's delay ends; null if there is none.</param>
     /// <returns>The worker to wake, or null.</returns>
     public Worker? Summon(bool hasStep, TimeSpan? dueIn)

@@ -13,7 +13,6 @@ namespace DistDb.Node.Lanes;
 
 /// <summary>Decides at the leader whether a write may run, and with which rights. Thread safe.</summary>
 /// <param name="applied">The state as of the last applied entry.</param>
-/// <param name="damage">What happens to damaged databases.</param>
 /// <param name="disks">Knows how much disk space a majority of the nodes has left.</param>
 /// <param name="archive">Null if this node does not archive its log.</param>
 internal sealed class WriteAdmission(

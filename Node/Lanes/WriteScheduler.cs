@@ -64,13 +64,11 @@ internal sealed class WriteScheduler
     private TimeSpan? _dueIn;
 
     /// <summary>Creates a scheduler that has no content until <see cref="Restart"/>.</summary>
-    /// <param name="queue">The writes that wait at the leader.</param>
     /// <param name="position">The replica's position, which the scheduler advances.</param>
     /// <param name="health">Decides whether writes may be executed and answered.</param>
     /// <param name="resumptions">Holds back the writes of clients while a new leader waits for transactions.</param>
     /// <param name="log">Contains the committed entries.</param>
     /// <param name="checkpoints">From now on, only the scheduler may use it.</param>
-    /// <param name="host">Provides the node's state.</param>
     /// <param name="parallelMax">The number of short steps that may run at once.</param>
     public WriteScheduler(
         WriteQueue queue,

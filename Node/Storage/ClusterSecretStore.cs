@@ -6,7 +6,6 @@ namespace DistDb.Node.Storage;
 /// </summary>
 /// <param name="initial">The secrets at the start.</param>
 /// <param name="path">Their file; null if they have another source.</param>
-/// <param name="logger">Logs loaded and rejected files.</param>
 internal sealed partial class ClusterSecretStore(IReadOnlyList<byte[]> initial, string? path, ILogger<ClusterSecretStore> logger)
     : BackgroundService
 {

@@ -132,7 +132,6 @@ internal sealed class RaftStorage : ILogStore, IDisposable
     }
 
     /// <summary>Opens or creates a node's log.</summary>
-    /// <param name="node">The node to which the log must belong.</param>
     /// <exception cref="RaftStorageException">The file cannot be opened, is damaged, or belongs to another node.</exception>
     public static RaftStorage Open(string path, NodeId node, RaftStorageOptions options)
     {

@@ -12,7 +12,6 @@ namespace DistDb.Tools.Backup;
 
 /// <summary>Saves a backup to a file. The file gets its final name only when it is complete, verified and flushed to disk.</summary>
 /// <param name="target">The file, or a directory, in which the file gets the name proposed by the node.</param>
-/// <param name="isArchive">Whether the backup is an archive of several databases.</param>
 /// <param name="keys">The keys that encrypt the file; null for none.</param>
 internal sealed class Download(string target, bool mayOverwrite, bool isArchive, BackupKeys? keys = null)
 {

@@ -39,7 +39,6 @@ internal sealed class MoveSide : IDisposable
         _cluster.SendAsync(node => _cluster.Client.GetAsync<MoveAnswer>(node, Path, cancellation), cancellation, _settings.Timeout);
 
     /// <summary>Performs a step. It fails with <c>conflict</c> if the state does not allow it, also after its own first attempt.</summary>
-    /// <param name="onAttempt">Called before each attempt.</param>
     public Task<MoveStepAnswer> StepAsync(MoveRequest request, CancellationToken cancellation, Action? onAttempt = null) =>
         _cluster.SendAsync(
             node =>

@@ -99,7 +99,6 @@ internal sealed class ClusterConnection : IDisposable
     }
 
     /// <summary>Opens a connection for statements. That sends nothing.</summary>
-    /// <param name="timeout">The time limit of its statements and transactions.</param>
     /// <param name="retryTime">How long a request is repeated while no node accepts it.</param>
     public DistDbConnection Connect(string database, TimeSpan timeout, TimeSpan retryTime = default) =>
         ToolSql.Open(CreateProviderCluster(retryTime), database, timeout);

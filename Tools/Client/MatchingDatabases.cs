@@ -11,7 +11,6 @@ namespace DistDb.Tools.Client;
 /// <see cref="ListAsync"/> and <see cref="RequireAsync"/> are thread-safe.
 /// </summary>
 /// <param name="pattern">A name, in which <c>*</c> stands for any characters, and <c>?</c> for one.</param>
-/// <param name="timeout">The time limit of statements and transactions.</param>
 /// <param name="retryTime">How long a request is repeated while no node accepts it.</param>
 internal sealed class MatchingDatabases(ClusterConnection cluster, string pattern, TimeSpan timeout, TimeSpan retryTime)
 {

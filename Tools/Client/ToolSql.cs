@@ -11,7 +11,6 @@ internal sealed record QueryRows(IReadOnlyList<string> Columns, List<SqlValue[]>
 internal static class ToolSql
 {
     /// <summary>Opens a connection. That sends nothing.</summary>
-    /// <param name="timeout">The time limit of its statements and transactions.</param>
     /// <exception cref="ToolException">The name of the database is empty.</exception>
     public static DistDbConnection Open(Data.Cluster provider, string database, TimeSpan timeout)
     {

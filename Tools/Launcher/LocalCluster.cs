@@ -32,7 +32,6 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
 
     /// <summary>Returns when all processes have exited.</summary>
     /// <param name="stop">Stops the command, and then the nodes.</param>
-    /// <returns>The exit code.</returns>
     /// <exception cref="ToolException">The cluster or the command did not start, or all nodes have exited.</exception>
     public async Task<int> RunAsync(CancellationToken stop)
     {

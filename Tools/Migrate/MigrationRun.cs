@@ -25,7 +25,6 @@ internal enum MigrationMode
 /// <summary>
 /// One run over all matching databases. It has no lock and no state of its own: the records in each database decide what is applied.
 /// </summary>
-/// <param name="progress">Where to draw the progress bar.</param>
 internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder folder, MigrationMode mode, TextWriter progress)
 {
     /// <summary>How often a file is tried if its transaction is lost, as in an election. More losses in a row are reported.</summary>

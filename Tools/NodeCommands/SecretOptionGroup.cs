@@ -33,7 +33,6 @@ internal sealed class SecretOptionGroup
     /// <summary>
     /// Reads both secrets. Creates the cluster secret if there is none, so this must be called after all other settings were checked.
     /// </summary>
-    /// <param name="isJoining">Whether the node joins a running cluster.</param>
     /// <exception cref="SettingsException">A secret is invalid, or missing although other machines can access the node.</exception>
     public NodeSecrets Read(ParseResult parsed, NodeLocation location, bool isJoining)
     {

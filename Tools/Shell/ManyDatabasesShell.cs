@@ -16,7 +16,6 @@ internal sealed class ManyDatabasesShell(MatchingDatabases databases, ShellOutpu
     private const int ReadAheadMax = 16;
 
     /// <summary>Runs queries up to the first that fails in a database. That one still runs in all the others.</summary>
-    /// <returns>The exit code.</returns>
     /// <exception cref="ToolException">A statement is not a query, or no database matches.</exception>
     public async Task<int> RunAsync(IEnumerable<string> scripts, CancellationToken cancellation)
     {

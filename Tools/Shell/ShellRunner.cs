@@ -29,7 +29,6 @@ internal sealed class ShellRunner
 
     /// <summary>Runs scripts until the first failure.</summary>
     /// <param name="scripts">The values of <c>-c</c>. Without any, the script is the standard input.</param>
-    /// <returns>The exit code.</returns>
     public async Task<int> RunScriptsAsync(string[] scripts, CancellationToken cancellation)
     {
         using var interrupt = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
@@ -68,7 +67,6 @@ internal sealed class ShellRunner
     }
 
     /// <summary>Runs the interactive prompt until the user quits.</summary>
-    /// <returns>The exit code.</returns>
     public async Task<int> PromptAsync(CancellationToken cancellation)
     {
         CancellationTokenSource? running = null;

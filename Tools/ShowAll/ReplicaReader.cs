@@ -23,7 +23,6 @@ internal sealed record Reading(
 /// if the next read finds every replica still at that index: a response may include later entries than its index says, but none after the
 /// index of a later response.
 /// </summary>
-/// <param name="timeout">The time limit of each query.</param>
 internal sealed class ReplicaReader(ClusterClient client, IEnumerable<Replica> all, TimeSpan timeout) : IDisposable
 {
     /// <summary>Maximum number of attempts during continuous writes; with the pauses, about two seconds.</summary>

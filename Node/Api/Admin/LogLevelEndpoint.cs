@@ -50,11 +50,9 @@ internal static partial class LogLevelEndpoint
 }
 
 /// <summary>The body of <c>PUT /log-level</c>.</summary>
-/// <param name="Level">The minimum level of messages to log.</param>
 [JsonUnmappedMemberHandling(JsonUnmappedMemberHandling.Disallow)]
 internal sealed record LogLevelRequest([property: JsonRequired] string Level);
 
 /// <summary>The response of <c>/log-level</c>.</summary>
-/// <param name="Level">The minimum level of logged messages.</param>
 /// <param name="Node">The node that responds.</param>
 internal sealed record LogLevelAnswer(string Level, int Node);

@@ -101,5 +101,4 @@ internal static class ActivityEndpoints
 
 /// <summary>The response of <c>GET /activity</c>.</summary>
 /// <param name="Activity">The oldest first.</param>
-/// <param name="Missing">The nodes that did not respond.</param>
 internal sealed record ActivityAnswer(IReadOnlyList<ActivityItem> Activity, IReadOnlyList<MissingNode> Missing);

@@ -138,7 +138,6 @@ internal static class StatementEndpoints
 
 /// <summary>The response of <c>GET /statements</c>.</summary>
 /// <param name="Statements">The highest total time first.</param>
-/// <param name="Missing">The nodes that did not respond.</param>
 internal sealed record StatementsAnswer(IReadOnlyList<StatementTotals> Statements, IReadOnlyList<MissingNode> Missing);
 
 /// <summary>The body of <c>POST /statements/plan</c>.</summary>

@@ -9,7 +9,6 @@ namespace DistDb.Node.Api.Query;
 /// <summary>The response of <c>GET /outbox</c>.</summary>
 /// <param name="Node">The node that responds. Each node has its own outbox.</param>
 /// <param name="Waiting">The number of writes in the selected databases that are no conflicts.</param>
-/// <param name="Conflicts">The number of conflicts in these databases.</param>
 /// <param name="Writes">The first of the selected writes: conflicts first, and then in the order in which they were accepted.</param>
 internal sealed record OutboxAnswer(int Node, int Waiting, int Conflicts, IReadOnlyList<OutboxWrite> Writes);
 

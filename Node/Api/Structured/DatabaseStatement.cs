@@ -45,7 +45,6 @@ internal static class DatabaseStatement
     /// <summary>Returns the operation that creates or drops a database.</summary>
     /// <param name="text">The database's name as sent by the client.</param>
     /// <param name="isLenient">Whether it is no error if there is nothing to do.</param>
-    /// <param name="foreignKeys">Whether a new database enforces foreign keys.</param>
     /// <param name="template">The name of the database to copy; null for an empty one.</param>
     /// <exception cref="RequestRejectedException">A name is invalid, or the database cannot be created or dropped.</exception>
     public static Operation Operation(string text, bool isCreate, bool isLenient, bool foreignKeys, string? template)

@@ -64,7 +64,6 @@ internal sealed class ArchiveCheck(LogArchiveOptions options, NodeId node, ITime
     /// Makes the next <see cref="RunAsync"/> compare again if the archive already has a segment like the one that this node is about to
     /// close. A node with the same id on a copy of its directory has then written it.
     /// </summary>
-    /// <param name="first">The first entry of the open segment.</param>
     /// <inheritdoc cref="RunAsync" path="/exception"/>
     public void LookForRival(LogIndex first, CancellationToken cancellationToken)
     {

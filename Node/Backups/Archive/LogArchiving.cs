@@ -198,7 +198,6 @@ internal sealed partial class LogArchiving : IDisposable
     }
 
     /// <summary>Compares the archive with the log when the node starts or the timeline changes, and looks for a second writer.</summary>
-    /// <param name="isClosing">Whether the open segment is closed next.</param>
     private async Task CheckAsync(bool isClosing, CancellationToken cancellationToken)
     {
         try

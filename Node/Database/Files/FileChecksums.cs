@@ -77,7 +77,6 @@ internal static class FileChecksums
     /// Rewrites a database file so that its pages have checksums. A crash leaves the old or the new file, after
     /// <see cref="FileReplacement.Recover"/>. Does nothing if the file already has checksums.
     /// </summary>
-    /// <param name="extensions">The extensions that the database may use.</param>
     /// <returns>Why the file still has no checksums, as a sentence; otherwise null.</returns>
     /// <exception cref="IOException">The disk has failed.</exception>
     public static string? Add(string path, SqliteExtensions extensions)

@@ -13,7 +13,6 @@ internal sealed record IntegrityReport(List<string> Damage, List<string> Invalid
     public const int LinesMax = 10_000;
 
     /// <summary>Checks a file. The connection cannot use virtual tables afterwards.</summary>
-    /// <param name="checksIndexEntries">Whether to recompute all index entries and compare them.</param>
     /// <param name="budget">Ends the check early.</param>
     /// <exception cref="SqliteException">The file cannot be read.</exception>
     public static IntegrityReport Of(SqliteConnection connection, bool checksIndexEntries, FileBudget budget)

@@ -45,7 +45,6 @@ internal sealed record MoveFile(BackupDescription Backup, Arrival Arrival, IRead
     /// <summary>Checks a file from another cluster like any other (<see cref="ImportedFile"/>), but keeps its idempotency keys.</summary>
     /// <param name="path">The file, which is changed.</param>
     /// <param name="name">The database that it must contain.</param>
-    /// <param name="extensions">The extensions that the database may use.</param>
     /// <param name="warnings">Receives the problems that do not prevent the move.</param>
     /// <param name="cancellationToken">Cancels between two steps.</param>
     /// <returns>Its description, or why it is rejected.</returns>

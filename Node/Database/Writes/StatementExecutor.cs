@@ -82,7 +82,6 @@ internal sealed class StatementExecutor(
         : StatementSummary.Of(_summaries);
 
     /// <summary>Begins the statements of a write or an interactive transaction. <see cref="EndTransaction"/> must follow.</summary>
-    /// <param name="withoutForeignKeys">Whether the statements are executed without enforcing foreign keys.</param>
     public void BeginTransaction(bool withoutForeignKeys)
     {
         _summaries.Clear();

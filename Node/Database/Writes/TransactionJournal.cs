@@ -138,7 +138,6 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
     /// <param name="executed">The result of <see cref="Prepare"/>.</param>
     /// <param name="outcome">What the client gets.</param>
     /// <param name="kind">What the statement did.</param>
-    /// <param name="lastInsertId">The last inserted rowid so far.</param>
     internal void Add(Statement executed, StepOutcome outcome, InteractiveStatementKind kind, long lastInsertId)
     {
         var isRead = kind == InteractiveStatementKind.Read;

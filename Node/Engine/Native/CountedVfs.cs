@@ -245,7 +245,6 @@ internal static unsafe class CountedVfs
     }
 
     /// <summary>Even a read needs a little disk space to open a closed database, so any caller may release ballast for that.</summary>
-    /// <param name="disk">The disk on which a call has just failed.</param>
     /// <param name="hadRoom">Whether it had room after the previous attempt. If not, the room may have come just after this one.</param>
     /// <returns>Whether to repeat the call.</returns>
     private static bool TryFindRoomToOpen(DiskAccount disk, ref bool hadRoom)

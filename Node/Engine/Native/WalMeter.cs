@@ -72,7 +72,6 @@ internal sealed class WalMeter(DiskAccount disk)
     /// <summary>Counts a write to the log. False if it must fail.</summary>
     /// <param name="bytes">The log's header, a frame's header, or a page.</param>
     /// <param name="offset">Their position.</param>
-    /// <param name="newBytes">The bytes by which the log's file grows.</param>
     public bool TryWriteWal(ReadOnlySpan<byte> bytes, long offset, long newBytes, DiskScope scope)
     {
         var (page, pageCount) = bytes.Length >= PageBytesMin ? _frame : default;

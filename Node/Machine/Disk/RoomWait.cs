@@ -25,7 +25,6 @@ internal sealed class RoomWait : IDisposable
     public static RoomWait? Current => _current.Value is { _isOver: false } wait ? wait : null;
 
     /// <summary>Blocks the calling thread for a moment, if a write lacks only room that statements and transactions hold.</summary>
-    /// <param name="bytes">The bytes that did not fit.</param>
     /// <param name="since">The timestamp of the first call for these bytes. That call passes null, and gets it set.</param>
     /// <returns>False if waiting cannot help, has taken too long or was cancelled, or if the node stops.</returns>
     public bool TryWait(DiskAccount disk, long bytes, ref long? since)

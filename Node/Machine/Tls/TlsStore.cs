@@ -22,7 +22,6 @@ internal sealed partial class TlsStore : BackgroundService
     private DateTimeOffset _warnedAt;
 
     /// <param name="initial">The files as loaded at the start.</param>
-    /// <param name="logger">Logs loaded and rejected files.</param>
     public TlsStore(TlsMaterial initial, ILogger<TlsStore> logger) => (_current, _logger) = (initial, logger);
 
     /// <summary>The certificate and trust for new connections. Thread safe.</summary>

@@ -7,7 +7,6 @@ namespace DistDb.Node.Repair.Integrity;
 /// <summary>What a node reports about one database at the entry of a comparison.</summary>
 /// <param name="Hash">The hash of the database's content; 0 if the node has no such database, or cannot open it.</param>
 /// <param name="Damage">What SQLite found wrong with the file, or null.</param>
-/// <param name="HasAllRows">Whether all rows could be read.</param>
 /// <param name="Problem">Why the node could not check the database, which says nothing about its content; otherwise null.</param>
 internal sealed record DatabaseReport(UInt128 Hash, string? Damage = null, bool HasAllRows = true, string? Problem = null)
 {

@@ -18,7 +18,6 @@ namespace DistDb.Node.Repair.Integrity;
 /// <param name="position">How far the databases have applied the log.</param>
 /// <param name="local">This node's part of the comparisons.</param>
 /// <param name="runner">Runs the verifications that this class schedules.</param>
-/// <param name="logger">Logs failures of background work.</param>
 internal sealed class ReplicaVerifier(
     NodeId self,
     MaintenanceOptions options,
