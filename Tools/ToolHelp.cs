@@ -98,10 +98,7 @@ internal sealed class ToolHelp(HelpAction usual, IReadOnlyDictionary<Command, st
                 Action = new HelpAction { MaxWidth = usual.MaxWidth },
             },
         };
-        foreach (var option in options)
-        {
-            command.Add(option);
-        }
+        command.AddRange(options);
 
         using var help = new StringWriter { NewLine = "\n" };
         _ = command.Parse("--help").Invoke(new() { Output = help });

@@ -26,9 +26,7 @@ internal sealed unsafe class InternalStatement(Connection connection, string sql
     public int RecompileCount => _sqlite.RecompileCount(Handle);
 
     public InternalStatement Bind(int position, long value)
-    {
-        return Bound(_sqlite.sqlite3_bind_int64(Handle, position, value));
-    }
+    => Bound(_sqlite.sqlite3_bind_int64(Handle, position, value));
 
     public InternalStatement Bind(int position, string value)
     {

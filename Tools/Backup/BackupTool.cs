@@ -58,12 +58,8 @@ internal static class BackupTool
             consistency,
             key.Option,
         };
-        foreach (var option in check.All.Append(key.AllowUnencrypted))
-        {
-            command.Add(option);
-        }
-
-        connection.AddTo(command);
+        command.AddRange([.. check.All, key.AllowUnencrypted]);
+connection.AddTo(command);
         command.SetTool(
             async (parsed, cancellation) =>
             {

@@ -22,12 +22,7 @@ internal sealed class ReplayOptions
 
     private readonly ExtensionsOption _extensions = new("With --at");
 
-    public void AddTo(Command command)
-    {
-        command.Add(_at);
-        command.Add(_archives);
-        command.Add(_extensions);
-    }
+    public void AddTo(Command command) => command.AddRange([_at, _archives, _extensions]);
 
     /// <summary>Returns the point for a restore from the master's own backups and archive; null without one.</summary>
     /// <exception cref="ToolException">An option needs <c>--from</c>.</exception>

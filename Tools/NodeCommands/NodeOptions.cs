@@ -18,12 +18,8 @@ internal sealed class NodeOptions
 
     public void AddTo(Command command)
     {
-        foreach (var option in _location.All.Concat(_join.All))
-        {
-            command.Add(option);
-        }
-
-        command.Add("Security", _secrets.All.Concat(_tls.All));
+        command.AddRange([.. _location.All, .. _join.All]);
+command.Add("Security", _secrets.All.Concat(_tls.All));
         command.Add("Limits", _tuning.Of(SettingGroup.Limits));
         command.Add("Replication", _tuning.Of(SettingGroup.Replication));
         command.Add("Backups and archive", _backups.All);

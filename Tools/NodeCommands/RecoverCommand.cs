@@ -35,12 +35,8 @@ internal static class RecoverCommand
             force,
             yes,
         };
-        foreach (var option in location.All)
-        {
-            command.Add(option);
-        }
-
-        command.SetAction(parsed =>
+        command.AddRange(location.All);
+command.SetAction(parsed =>
         {
             var (output, error) = (parsed.InvocationConfiguration.Output, parsed.InvocationConfiguration.Error);
             try

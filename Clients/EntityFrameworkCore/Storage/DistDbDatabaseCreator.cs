@@ -120,10 +120,7 @@ internal sealed class DistDbDatabaseCreator(
         var consistency = distDb?.Consistency ?? default;
         try
         {
-            if (distDb is not null)
-            {
-                distDb.Consistency = DistDbConsistency.Strong;
-            }
+            distDb?.Consistency = DistDbConsistency.Strong;
 
             var command = connection.DbConnection.CreateCommand();
             await using (command.ConfigureAwait(false))
@@ -135,10 +132,7 @@ internal sealed class DistDbDatabaseCreator(
         }
         finally
         {
-            if (distDb is not null)
-            {
-                distDb.Consistency = consistency;
-            }
+            distDb?.Consistency = consistency;
 
             await connection.CloseAsync().ConfigureAwait(false);
         }
