@@ -82,9 +82,7 @@ public sealed class DistDbConnection : DbConnection
     public int DefaultTimeout
     {
         get => field < 0 ? _settings.CommandTimeout : field;
-        set =>
-            field =
-                value >= 0 ? value : throw new ArgumentOutOfRangeException(nameof(value), value, "The timeout must be at least 0 seconds.");
+        set => field = DistDbCommand.CheckTimeout(value);
     } = -1;
 
     /// <summary>The consistency of reads, and of the snapshots of transactions. Initially the value from the connection string.</summary>
@@ -334,22 +332,10 @@ public sealed class DistDbConnection : DbConnection
     }
 
     /// <inheritdoc cref="DbConnection.CreateCommand"/>
-    public new DistDbCommand CreateCommand() =>
-        new()
-        {
-            Connection = this,
-            CommandTimeout = DefaultTimeout,
-            Transaction = Transaction,
-        };
+    public new DistDbCommand CreateCommand() => new(commandText: null, this, Transaction);
 
     /// <inheritdoc cref="DbConnection.CreateBatch"/>
-    public new DistDbBatch CreateBatch() =>
-        new()
-        {
-            Connection = this,
-            Timeout = DefaultTimeout,
-            Transaction = Transaction,
-        };
+    public new DistDbBatch CreateBatch() => new(this, Transaction);
 
     /// <inheritdoc/>
     public override DataTable GetSchema() => GetSchema(DbMetaDataCollectionNames.MetaDataCollections);

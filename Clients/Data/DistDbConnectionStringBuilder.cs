@@ -44,29 +44,17 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
         UtcKey,
     ];
 
-    private static readonly Dictionary<string, string> _names = new(StringComparer.OrdinalIgnoreCase)
+    private static readonly Dictionary<string, string> _names = new(_keys.ToDictionary(key => key), StringComparer.OrdinalIgnoreCase)
     {
-        [ServersKey] = ServersKey,
         ["Server"] = ServersKey,
         ["Data Source"] = ServersKey,
         ["DataSource"] = ServersKey,
-        [DatabaseKey] = DatabaseKey,
         ["Initial Catalog"] = DatabaseKey,
-        [TokenKey] = TokenKey,
-        [ConsistencyKey] = ConsistencyKey,
-        [CaKey] = CaKey,
-        [TimeoutKey] = TimeoutKey,
         ["CommandTimeout"] = TimeoutKey,
         ["Default Timeout"] = TimeoutKey,
-        [ModeKey] = ModeKey,
         ["TransactionMode"] = ModeKey,
-        [ForeignKeysKey] = ForeignKeysKey,
-        [OfflineKey] = OfflineKey,
-        [TrustedKey] = TrustedKey,
         ["TrustedServers"] = TrustedKey,
-        [DowngradeKey] = DowngradeKey,
         ["AllowDowngrade"] = DowngradeKey,
-        [UtcKey] = UtcKey,
         ["AcceptUtc"] = UtcKey,
     };
 

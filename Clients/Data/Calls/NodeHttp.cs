@@ -84,16 +84,7 @@ internal sealed class NodeHttp(HttpClient http, string? token, IReadOnlyList<Uri
         }
         catch (Exception e) when (IsLoss(e) && !cancellation.IsCancellationRequested)
         {
-            var isUnsent =
-                e
-                is OperationCanceledException
-                    or HttpRequestException
-                    {
-                        HttpRequestError: HttpRequestError.ConnectionError
-                            or HttpRequestError.NameResolutionError
-                            or HttpRequestError.SecureConnectionError
-                    };
-            throw NodeFailure.Unreachable(server, Reason(e), mayBeDone: !isUnsent, e);
+            throw NodeFailure.Unreachable(server, Reason(e), mayBeDone: !IsUnsent(e), e);
         }
     }
 
@@ -189,6 +180,17 @@ internal sealed class NodeHttp(HttpClient http, string? token, IReadOnlyList<Uri
     /// connection right after accepting it.
     /// </summary>
     public static bool IsLoss(Exception e) => e is HttpRequestException or IOException or SocketException or OperationCanceledException;
+
+    /// <summary>Whether a request that was not cancelled has failed before it could be sent.</summary>
+    public static bool IsUnsent(Exception e) =>
+        e
+            is OperationCanceledException
+                or HttpRequestException
+                {
+                    HttpRequestError: HttpRequestError.ConnectionError
+                        or HttpRequestError.NameResolutionError
+                        or HttpRequestError.SecureConnectionError
+                };
 
     private static string Reason(Exception e) =>
         (e, e.GetBaseException()) switch

@@ -10,7 +10,6 @@ namespace DistDb.Data;
 /// </summary>
 public sealed class DistDbBatch : DbBatch
 {
-    private int _timeout = 30;
     private CancellationTokenSource? _executing;
 
     /// <summary>Creates a batch without a connection.</summary>
@@ -18,7 +17,7 @@ public sealed class DistDbBatch : DbBatch
 
     /// <summary>Creates a batch for a connection.</summary>
     public DistDbBatch(DistDbConnection connection, DistDbTransaction? transaction = null) =>
-        (Connection, Transaction, _timeout) = (connection, transaction, connection.DefaultTimeout);
+        (Connection, Transaction, Timeout) = (connection, transaction, connection.DefaultTimeout);
 
     /// <summary>The commands.</summary>
     public new DistDbBatchCommandCollection BatchCommands { get; } = new();
@@ -32,11 +31,9 @@ public sealed class DistDbBatch : DbBatch
     /// <summary>Timeout in seconds for all attempts on all nodes; 0 for the longest that the node allows.</summary>
     public override int Timeout
     {
-        get => _timeout;
-        set =>
-            _timeout =
-                value >= 0 ? value : throw new ArgumentOutOfRangeException(nameof(value), value, "The timeout must be at least 0 seconds.");
-    }
+        get;
+        set => field = DistDbCommand.CheckTimeout(value);
+    } = 30;
 
     /// <inheritdoc/>
     protected override DbBatchCommandCollection DbBatchCommands => BatchCommands;

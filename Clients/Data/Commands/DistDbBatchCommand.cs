@@ -7,34 +7,26 @@ namespace DistDb.Data;
 /// <summary>A command of a <see cref="DistDbBatch"/>: SQL with parameters.</summary>
 public sealed class DistDbBatchCommand : DbBatchCommand
 {
-    private string _text = "";
-
     /// <summary>Creates a command without text.</summary>
     public DistDbBatchCommand() { }
 
     /// <summary>Creates a command with a text.</summary>
-    public DistDbBatchCommand(string? commandText) => _text = commandText ?? "";
+    public DistDbBatchCommand(string? commandText) => CommandText = commandText;
 
     /// <inheritdoc/>
     [AllowNull]
     public override string CommandText
     {
-        get => _text;
-        set => _text = value ?? "";
-    }
+        get;
+        set => field = value ?? "";
+    } = "";
 
     /// <summary>Always <see cref="CommandType.Text"/>.</summary>
     /// <exception cref="ArgumentException">Another type is set.</exception>
     public override CommandType CommandType
     {
         get => CommandType.Text;
-        set
-        {
-            if (value != CommandType.Text)
-            {
-                throw new ArgumentException($"{value} is not supported; use {CommandType.Text}.", nameof(value));
-            }
-        }
+        set => DistDbCommand.CheckType(value);
     }
 
     /// <summary>The number of rows changed by the last execution; -1 if the command only reads or has not been executed.</summary>

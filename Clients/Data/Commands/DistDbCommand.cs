@@ -11,8 +11,6 @@ namespace DistDb.Data;
 /// </summary>
 public sealed class DistDbCommand : DbCommand
 {
-    private string _text = "";
-    private int _timeout = 30;
     private CancellationTokenSource? _executing;
 
     /// <summary>Creates a command without a text and connection.</summary>
@@ -21,39 +19,31 @@ public sealed class DistDbCommand : DbCommand
     /// <summary>Creates a command with a text.</summary>
     public DistDbCommand(string? commandText, DistDbConnection? connection = null, DistDbTransaction? transaction = null)
     {
-        (_text, Connection, Transaction) = (commandText ?? "", connection, transaction);
-        _timeout = connection?.DefaultTimeout ?? _timeout;
+        (CommandText, Connection, Transaction) = (commandText, connection, transaction);
+        CommandTimeout = connection?.DefaultTimeout ?? CommandTimeout;
     }
 
     /// <inheritdoc/>
     [AllowNull]
     public override string CommandText
     {
-        get => _text;
-        set => _text = value ?? "";
-    }
+        get;
+        set => field = value ?? "";
+    } = "";
 
     /// <summary>Timeout in seconds for all attempts on all nodes; 0 for the longest that the node allows.</summary>
     public override int CommandTimeout
     {
-        get => _timeout;
-        set =>
-            _timeout =
-                value >= 0 ? value : throw new ArgumentOutOfRangeException(nameof(value), value, "The timeout must be at least 0 seconds.");
-    }
+        get;
+        set => field = CheckTimeout(value);
+    } = 30;
 
     /// <summary>Always <see cref="CommandType.Text"/>.</summary>
     /// <exception cref="ArgumentException">Another type is set.</exception>
     public override CommandType CommandType
     {
         get => CommandType.Text;
-        set
-        {
-            if (value != CommandType.Text)
-            {
-                throw new ArgumentException($"{value} is not supported; use {CommandType.Text}.", nameof(value));
-            }
-        }
+        set => CheckType(value);
     }
 
     /// <summary>The connection.</summary>
@@ -164,4 +154,15 @@ public sealed class DistDbCommand : DbCommand
     /// <inheritdoc/>
     protected override async Task<DbDataReader> ExecuteDbDataReaderAsync(CommandBehavior behavior, CancellationToken cancellationToken) =>
         await ExecuteReaderAsync(behavior, cancellationToken).ConfigureAwait(false);
+
+    internal static int CheckTimeout(int value) =>
+        value >= 0 ? value : throw new ArgumentOutOfRangeException(nameof(value), value, "The timeout must be at least 0 seconds.");
+
+    internal static void CheckType(CommandType value)
+    {
+        if (value != CommandType.Text)
+        {
+            throw new ArgumentException($"{value} is not supported; use {CommandType.Text}.", nameof(value));
+        }
+    }
 }

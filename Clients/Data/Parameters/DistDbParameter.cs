@@ -10,8 +10,6 @@ namespace DistDb.Data;
 /// </summary>
 public sealed class DistDbParameter : DbParameter
 {
-    private string _name = "";
-    private string _sourceColumn = "";
     private int? _size;
     private DistDbType? _type;
 
@@ -73,9 +71,9 @@ public sealed class DistDbParameter : DbParameter
     [AllowNull]
     public override string ParameterName
     {
-        get => _name;
-        set => _name = value ?? "";
-    }
+        get;
+        set => field = value ?? "";
+    } = "";
 
     /// <summary>The maximum number of characters or bytes to send; -1 or 0 for no limit.</summary>
     public override int Size
@@ -99,9 +97,9 @@ public sealed class DistDbParameter : DbParameter
     [AllowNull]
     public override string SourceColumn
     {
-        get => _sourceColumn;
-        set => _sourceColumn = value ?? "";
-    }
+        get;
+        set => field = value ?? "";
+    } = "";
 
     /// <inheritdoc/>
     public override bool SourceColumnNullMapping { get; set; }

@@ -26,7 +26,7 @@ internal static class ParameterValue
             case null or DBNull:
                 return SqlValue.Null;
             case string text:
-                return Text(text, parameter.SizeMax);
+                return Text(text);
             case byte[] bytes:
                 return SqlValue.From(parameter.SizeMax is { } max && max < bytes.Length ? bytes[..max] : [.. bytes]);
             case bool flag:
@@ -47,40 +47,32 @@ internal static class ParameterValue
             case float number:
                 return SqlValue.From(number);
             case decimal number:
-                return Text(number.ToString("0.0###########################", CultureInfo.InvariantCulture), parameter.SizeMax);
+                return Format(number, "0.0###########################");
             case char c:
-                return type == DistDbType.Integer ? SqlValue.From((long)c) : Text(c.ToString(), parameter.SizeMax);
+                return type == DistDbType.Integer ? SqlValue.From((long)c) : Text(c.ToString());
             case Guid guid:
-                return type == DistDbType.Blob
-                    ? SqlValue.From(guid.ToByteArray())
-                    : Text(guid.ToString().ToUpperInvariant(), parameter.SizeMax);
+                return type == DistDbType.Blob ? SqlValue.From(guid.ToByteArray()) : Text(guid.ToString().ToUpperInvariant());
             case DateTime time:
-                return type == DistDbType.Real
-                    ? SqlValue.From(JulianDay(time))
-                    : Text(time.ToString(@"yyyy\-MM\-dd HH\:mm\:ss.FFFFFFF", CultureInfo.InvariantCulture), parameter.SizeMax);
+                return type == DistDbType.Real ? SqlValue.From(JulianDay(time)) : Format(time, @"yyyy\-MM\-dd HH\:mm\:ss.FFFFFFF");
             case DateTimeOffset time:
                 return type == DistDbType.Real
                     ? SqlValue.From(JulianDay(time.UtcDateTime))
-                    : Text(time.ToString(@"yyyy\-MM\-dd HH\:mm\:ss.FFFFFFFzzz", CultureInfo.InvariantCulture), parameter.SizeMax);
+                    : Format(time, @"yyyy\-MM\-dd HH\:mm\:ss.FFFFFFFzzz");
             case DateOnly date:
-                return type == DistDbType.Real
-                    ? SqlValue.From(JulianDay(date.ToDateTime(default)))
-                    : Text(date.ToString(@"yyyy\-MM\-dd", CultureInfo.InvariantCulture), parameter.SizeMax);
+                return type == DistDbType.Real ? SqlValue.From(JulianDay(date.ToDateTime(default))) : Format(date, @"yyyy\-MM\-dd");
             case TimeOnly time:
                 return type == DistDbType.Real
                     ? SqlValue.From(time.ToTimeSpan().TotalDays)
-                    : Text(
-                        time.ToString(
-                            time.Ticks % TimeSpan.TicksPerSecond == 0 ? @"HH\:mm\:ss" : @"HH\:mm\:ss.fffffff",
-                            CultureInfo.InvariantCulture
-                        ),
-                        parameter.SizeMax
-                    );
+                    : Format(time, time.Ticks % TimeSpan.TicksPerSecond == 0 ? @"HH\:mm\:ss" : @"HH\:mm\:ss.fffffff");
             case TimeSpan span:
-                return type == DistDbType.Real ? SqlValue.From(span.TotalDays) : Text(span.ToString("c"), parameter.SizeMax);
+                return type == DistDbType.Real ? SqlValue.From(span.TotalDays) : Text(span.ToString("c"));
             default:
                 return null;
         }
+
+        SqlValue Text(string text) => SqlValue.From(parameter.SizeMax is { } max && max < text.Length ? text[..max] : text);
+        SqlValue Format<T>(T value, string format)
+            where T : IFormattable => Text(value.ToString(format, CultureInfo.InvariantCulture));
     }
 
     /// <summary>Returns the default storage class of a value.</summary>
@@ -109,8 +101,6 @@ internal static class ParameterValue
 
     private static double JulianDay(DateTime time) =>
         ((time.Ticks - DateTime.UnixEpoch.Ticks) / (double)TimeSpan.TicksPerDay) + UnixEpochJulianDay;
-
-    private static SqlValue Text(string text, int? max) => SqlValue.From(max < text.Length ? text[..max.Value] : text);
 
     private static long IntegerOf(Enum value) =>
         Enum.GetUnderlyingType(value.GetType()) == typeof(ulong)

@@ -109,16 +109,7 @@ internal sealed class NodeProxy(ClusterTopology topology, TlsStore tls) : IDispo
             when (e is HttpRequestException or SocketException or OperationCanceledException { InnerException: TimeoutException })
         {
             // A SocketException occurs if that node stops just after the connection was opened. Only connecting has a time limit.
-            var isUnsent =
-                e
-                is OperationCanceledException
-                    or HttpRequestException
-                    {
-                        HttpRequestError: HttpRequestError.NameResolutionError
-                            or HttpRequestError.ConnectionError
-                            or HttpRequestError.SecureConnectionError
-                    };
-            return new($"{role} {owner} cannot be reached ({e.Message}).", MayHaveArrived: !isUnsent);
+            return new($"{role} {owner} cannot be reached ({e.Message}).", MayHaveArrived: !NodeHttp.IsUnsent(e));
         }
 
         using (response)
