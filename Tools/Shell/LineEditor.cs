@@ -272,17 +272,9 @@ internal sealed class LineEditor(
         }
 
         var typed = Text[start.._cursor];
-        var common = words[0];
-        foreach (var word in words)
-        {
-            var same = 0;
-            while (same < Math.Min(common.Length, word.Length) && char.ToUpperInvariant(common[same]) == char.ToUpperInvariant(word[same]))
-            {
-                same++;
-            }
-
-            common = common[..same];
-        }
+        var common = string.Concat(
+            words[0].TakeWhile((c, i) => words.All(word => i < word.Length && char.ToUpperInvariant(word[i]) == char.ToUpperInvariant(c)))
+        );
 
         if (words.Count > 1 && common.Length <= typed.Length)
         {

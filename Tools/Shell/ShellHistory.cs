@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.RegularExpressions;
 using DistDb.Node.Machine.Platform;
 
 namespace DistDb.Tools.Shell;
@@ -7,7 +8,7 @@ namespace DistDb.Tools.Shell;
 /// The history of typed input, kept in a file that only the user can read, one entry per line. Several shells may append to it
 /// concurrently. If it cannot be written, the shell works without it.
 /// </summary>
-internal sealed class ShellHistory
+internal sealed partial class ShellHistory
 {
     private const int EntriesMax = 1000;
 
@@ -118,20 +119,8 @@ internal sealed class ShellHistory
     private static string Encode(string text) =>
         text.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("\n", "\\n", StringComparison.Ordinal);
 
-    private static string Decode(string line)
-    {
-        var text = new StringBuilder(line.Length);
-        for (var i = 0; i < line.Length; i++)
-        {
-            text.Append(
-                line[i] == '\\' && i + 1 < line.Length
-                    ? line[++i] == 'n'
-                        ? '\n'
-                        : line[i]
-                    : line[i]
-            );
-        }
+    private static string Decode(string line) => Escape().Replace(line, escape => escape.Value == @"\n" ? "\n" : escape.Value[1..]);
 
-        return text.ToString();
-    }
+    [GeneratedRegex(@"\\.")]
+    private static partial Regex Escape();
 }

@@ -60,16 +60,7 @@ internal sealed class JsonComparisonReport : IComparisonReport, IDisposable
         foreach (var finding in result.Findings)
         {
             _json.WriteStartObject();
-            _json.WriteString(
-                "kind",
-                finding.Kind switch
-                {
-                    FindingKind.Schema => "schema",
-                    FindingKind.Rows => "rows",
-                    FindingKind.Undecided => "undecided",
-                    _ => throw new ArgumentOutOfRangeException(nameof(result), finding.Kind, null),
-                }
-            );
+            _json.WriteString("kind", finding.Kind.ToString().ToLowerInvariant());
             _json.WriteString("database", finding.Database);
             _json.WriteString("name", finding.Name);
             _json.WriteString("detail", finding.Detail);

@@ -9,21 +9,8 @@ namespace DistDb.Tools.ShowAll;
 internal sealed record RowsAnswer(IReadOnlyList<string> Columns, IReadOnlyList<SqlValue[]> Rows, long Index)
 {
     /// <summary>Whether both have the same columns, and the same values with the same storage classes in the same order.</summary>
-    public bool HasSameContent(RowsAnswer other)
-    {
-        if (Rows.Count != other.Rows.Count || !Columns.SequenceEqual(other.Columns))
-        {
-            return false;
-        }
-
-        for (var i = 0; i < Rows.Count; i++)
-        {
-            if (!Rows[i].AsSpan().SequenceEqual(other.Rows[i]))
-            {
-                return false;
-            }
-        }
-
-        return true;
-    }
+    public bool HasSameContent(RowsAnswer other) =>
+        Rows.Count == other.Rows.Count
+        && Columns.SequenceEqual(other.Columns)
+        && Rows.Zip(other.Rows).All(pair => pair.First.SequenceEqual(pair.Second));
 }

@@ -7,7 +7,8 @@ namespace DistDb.Node.Api.Structured;
 internal static class Identifier
 {
     /// <summary>Compares names like SQLite: ASCII letters are not case sensitive, all others are.</summary>
-    public static IEqualityComparer<string> Comparer { get; } = new AsciiCaseComparer();
+    public static IEqualityComparer<string> Comparer { get; } =
+        EqualityComparer<string>.Create((x, y) => Fold(x) == Fold(y), name => Fold(name)!.GetHashCode());
 
     /// <summary>Returns the quoted name.</summary>
     /// <param name="name">Any text except an empty one or one with a NUL, at which SQLite would end the statement.</param>
@@ -25,37 +26,8 @@ internal static class Identifier
             : SqlName.Quote(name);
     }
 
-    private sealed class AsciiCaseComparer : IEqualityComparer<string>
-    {
-        public bool Equals(string? x, string? y)
-        {
-            if (x is null || y is null || x.Length != y.Length)
-            {
-                return x is null && y is null;
-            }
-
-            for (var i = 0; i < x.Length; i++)
-            {
-                if (Fold(x[i]) != Fold(y[i]))
-                {
-                    return false;
-                }
-            }
-
-            return true;
-        }
-
-        public int GetHashCode(string name)
-        {
-            var hash = new HashCode();
-            foreach (var c in name)
-            {
-                hash.Add(Fold(c));
-            }
-
-            return hash.ToHashCode();
-        }
-
-        private static char Fold(char c) => char.IsAsciiLetterUpper(c) ? (char)(c | 0x20) : c;
-    }
+    private static string? Fold(string? name) =>
+        name.AsSpan().ContainsAnyInRange('A', 'Z')
+            ? new(Array.ConvertAll(name!.ToCharArray(), c => char.IsAsciiLetterUpper(c) ? (char)(c | 0x20) : c))
+            : name;
 }
