@@ -51,7 +51,6 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
 
     private long _deadline = long.MaxValue;
     private CancellationToken _cancellation;
-    private bool _isArmed;
     private bool _isOfClient;
     private DatabaseOptions? _bounds;
     private byte* _stackStart;
@@ -107,10 +106,10 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
     public TimeSpan? TimeLeft => _deadline == long.MaxValue ? null : time.GetElapsedTime(time.GetTimestamp(), _deadline);
 
     /// <summary>Whether a statement of a client or of the log is running.</summary>
-    public bool IsArmed => _isArmed;
+    public bool IsArmed { get; private set; }
 
     /// <summary>Whether the running statement must stop.</summary>
-    public bool IsReached => _isArmed && (_exhausted != Resource.None || HasPassed);
+    public bool IsReached => IsArmed && (_exhausted != Resource.None || HasPassed);
 
     /// <summary>Whether the cancellation token has stopped the statement.</summary>
     public bool IsCancelled => _cancellation.IsCancellationRequested;
@@ -189,11 +188,11 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
     {
         byte here;
         _stackStart = &here;
-        _isArmed = true;
+        IsArmed = true;
         _current = this;
     }
 
-    public void Disarm() => (_isArmed, _current) = (false, null);
+    public void Disarm() => (IsArmed, _current) = (false, null);
 
     /// <summary>Counts memory that SQLite is about to allocate. Returns false if the allocation must be refused.</summary>
     public bool TryAllocate(long bytes)

@@ -31,7 +31,6 @@ namespace DistDb.Node.Host;
 internal sealed class ClusterNode : IHostedService, IDisposable
 {
     private readonly NodeRuntime _runtime;
-    private readonly Replica _replica;
     private readonly ReplicaLoops _loops;
     private readonly RunningReads _runningReads;
     private readonly StartupCatchUp _catchUp;
@@ -65,7 +64,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         instruments ??= new();
         Folder = folder;
         var (runtime, time) = (_runtime = options.Runtime, options.Runtime.Time);
-        var replica = _replica = new(folder, cluster, options, databaseOptions, archive, transport, instruments, logger);
+        var replica = Replica = new(folder, cluster, options, databaseOptions, archive, transport, instruments, logger);
         _loops = new(replica, transport, options.TransferTimeout, runtime, lifetime, logger);
         var (databases, health, availability) = (replica.Storage.Databases, replica.Cluster.Health, replica.Cluster.Availability);
         var (raft, pending, applied, scheduler) = (
@@ -238,37 +237,37 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         );
     }
 
-    public NodeId Id => _replica.Id;
+    public NodeId Id => Replica.Id;
 
-    public Replica Replica => _replica;
+    public Replica Replica { get; }
 
-    public ClusterTopology Topology => _replica.Cluster.Topology;
+    public ClusterTopology Topology => Replica.Cluster.Topology;
 
-    public RequestTimeouts Timeouts => _replica.Cluster.Timeouts;
+    public RequestTimeouts Timeouts => Replica.Cluster.Timeouts;
 
     public NodeFolder Folder { get; }
 
     /// <inheritdoc cref="AgreedTime"/>
-    public TimeProvider AgreedTime => new AgreedTime(_replica.Lanes.Clock);
+    public TimeProvider AgreedTime => new AgreedTime(Replica.Lanes.Clock);
 
     public LocalDatabases Databases { get; }
 
-    public ReplicaPosition Position => _replica.Storage.Position;
+    public ReplicaPosition Position => Replica.Storage.Position;
 
-    public Authority Authority => _replica.Cluster.Authority;
+    public Authority Authority => Replica.Cluster.Authority;
 
-    public TimelineGuard Timelines => _replica.Timelines;
+    public TimelineGuard Timelines => Replica.Timelines;
 
     /// <inheritdoc cref="LogArchiving.IsChecking"/>
-    public bool IsCheckingArchive => _replica.Archiver?.IsChecking == true;
+    public bool IsCheckingArchive => Replica.Archiver?.IsChecking == true;
 
     /// <inheritdoc cref="RepairCoordinator.KeptIndexOf"/>
-    public Func<string, long> KeptIndexOf => _replica.Repair.Coordinator.KeptIndexOf;
+    public Func<string, long> KeptIndexOf => Replica.Repair.Coordinator.KeptIndexOf;
 
     /// <summary>The entry that has last reset the log's time; 0 if there is none.</summary>
-    public long TimeResetIndex => _replica.Storage.Databases.Time.Current.ResetIndex;
+    public long TimeResetIndex => Replica.Storage.Databases.Time.Current.ResetIndex;
 
-    public ReadBarrier Barrier => _replica.Barrier;
+    public ReadBarrier Barrier => Replica.Barrier;
 
     public ReadService Reads { get; }
 
@@ -284,7 +283,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
 
     public TokenDirectory Tokens { get; }
 
-    public MemberChanges Members => _replica.Members.Changes;
+    public MemberChanges Members => Replica.Members.Changes;
 
     public OperatorVerifications Verifications { get; }
 
@@ -308,20 +307,20 @@ internal sealed class ClusterNode : IHostedService, IDisposable
     public Task? Execution { get; private set; }
 
     /// <inheritdoc cref="NodeState.HasFailed"/>
-    public bool HasFailed => _replica.Cluster.State.HasFailed;
+    public bool HasFailed => Replica.Cluster.State.HasFailed;
 
     /// <inheritdoc cref="LogArchiving.ArchiveAsync"/>
     public Task ArchiveAsync(LogIndex index, CancellationToken cancellationToken) =>
-        _replica.Archiver?.ArchiveAsync(index, cancellationToken) ?? Task.CompletedTask;
+        Replica.Archiver?.ArchiveAsync(index, cancellationToken) ?? Task.CompletedTask;
 
     /// <inheritdoc cref="NodeState.BeginDrain"/>
-    public void BeginDrain() => _replica.Cluster.State.BeginDrain();
+    public void BeginDrain() => Replica.Cluster.State.BeginDrain();
 
     /// <inheritdoc cref="ReplicaLoops.DrainAsync"/>
     public Task DrainAsync() => Execution is { IsCompleted: false } ? _loops.DrainAsync() : Task.CompletedTask;
 
     /// <inheritdoc cref="NodeState.Stop"/>
-    public void StopRequests() => _replica.Cluster.State.Stop();
+    public void StopRequests() => Replica.Cluster.State.Stop();
 
     /// <summary>Starts the loops. Call it once.</summary>
     public Task StartAsync(CancellationToken cancellationToken)
@@ -345,13 +344,13 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         _stop.Cancel();
         _ = _runtime.TryWait(Execution ?? Task.CompletedTask);
         Offline.Copies.Dispose();
-        _replica.Dispose();
+        Replica.Dispose();
     }
 
     /// <summary>Called every few dozen milliseconds.</summary>
     private void Sweep()
     {
-        _replica.Sweep(Readiness.IsUpToDate);
+        Replica.Sweep(Readiness.IsUpToDate);
         Transactions.Sweep();
         _runningReads.Sweep(caller => Authority.Check(caller));
         Authority.Sweep();
@@ -359,16 +358,14 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         _catchUp.Sweep();
         _trips.Sweep();
         Tokens.Sweep();
-        Offline.Sweep(Readiness.IsUpToDate, database =>
-            _replica.Cluster.Health.CanServe(database) && !_replica.Cluster.Disks.Room.IsStalled
-        );
+        Offline.Sweep(Readiness.IsUpToDate, database => Replica.Cluster.Health.CanServe(database) && !Replica.Cluster.Disks.Room.IsStalled);
         Loader.Sweep(Readiness.IsUpToDate && Topology.Master == Id);
         _protocol.Sweep(Readiness.IsReady);
         _sqlite.Sweep(Readiness.IsReady);
         _masterRole.Sweep(Readiness.IsReady);
         _statistics.Sweep(Readiness.IsReady);
-        _changeExpiry.Sweep(Readiness.IsReady && _replica.Cluster.Raft.Leadership.IsLeader);
-        if (!_replica.Cluster.State.IsDraining)
+        _changeExpiry.Sweep(Readiness.IsReady && Replica.Cluster.Raft.Leadership.IsLeader);
+        if (!Replica.Cluster.State.IsDraining)
         {
             _readinessLog.Sweep();
         }

@@ -11,7 +11,6 @@ namespace DistDb.Data;
 public sealed class DistDbParameter : DbParameter
 {
     private int? _size;
-    private DistDbType? _type;
 
     /// <summary>Creates a parameter without a name and value.</summary>
     public DistDbParameter() { }
@@ -38,11 +37,11 @@ public sealed class DistDbParameter : DbParameter
     /// </summary>
     public DistDbType DistDbType
     {
-        get => _type ?? ParameterValue.DefaultType(Value);
-        set => _type = value;
+        get => ExplicitType ?? ParameterValue.DefaultType(Value);
+        set => ExplicitType = value;
     }
 
-    internal DistDbType? ExplicitType => _type;
+    internal DistDbType? ExplicitType { get; private set; }
 
     /// <summary>Has no effect: the type of the value is used.</summary>
     public override DbType DbType { get; set; } = DbType.String;
@@ -108,5 +107,5 @@ public sealed class DistDbParameter : DbParameter
     public override object? Value { get; set; }
 
     /// <inheritdoc/>
-    public override void ResetDbType() => (DbType, _type) = (DbType.String, null);
+    public override void ResetDbType() => (DbType, ExplicitType) = (DbType.String, null);
 }

@@ -43,22 +43,20 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     private SchemaAddition? _unloaded = SchemaAddition.Everything;
     private byte[] _lastName = [];
     private ChangedTable? _last;
-    private int _changeCount;
     private int _ordinal;
     private string? _key;
     private bool _isWriteNoted;
     private int _writeStart;
     private long _writeBytesMax;
-    private bool _hasOverflowed;
     private int _fault;
 
     public bool IsOn { get; private set; }
 
     /// <summary>Whether a write changed more than <see cref="WriteBytesMax"/>, or more than the database keeps.</summary>
-    public bool HasOverflowed => _hasOverflowed;
+    public bool HasOverflowed { get; private set; }
 
     /// <summary>The number of captured changes that have not been dropped.</summary>
-    public int ChangeCount => _changeCount;
+    public int ChangeCount { get; private set; }
 
     /// <summary>The changes in the format of <see cref="ChangeBatch"/>.</summary>
     public ReadOnlySpan<byte> Changes => _buffer.Written.Span;
@@ -66,7 +64,7 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     /// <summary>The tables of these changes, by number.</summary>
     public IReadOnlyList<ChangedTable> Tables => _used;
 
-    private bool KeepsChanges => IsOn && !_hasOverflowed;
+    private bool KeepsChanges => IsOn && !HasOverflowed;
 
     /// <summary>Begins an entry.</summary>
     /// <param name="keptBytesMax">The bytes of changes that the database keeps; 0 to capture none. A larger write's changes would be
@@ -103,7 +101,7 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     }
 
     /// <summary>The current position, for <see cref="Cut"/>.</summary>
-    public Position Mark() => new(_buffer.BytesWritten, _changeCount, _used.Count, _isWriteNoted, _hasOverflowed);
+    public Position Mark() => new(_buffer.BytesWritten, ChangeCount, _used.Count, _isWriteNoted, HasOverflowed);
 
     public void Cut(Position mark)
     {
@@ -115,7 +113,7 @@ internal sealed unsafe class ChangeCapture(Connection connection)
         }
 
         _buffer.CutTo(mark.Length);
-        (_changeCount, _isWriteNoted, _hasOverflowed) = (mark.ChangeCount, mark.IsWriteNoted, mark.HasOverflowed);
+        (ChangeCount, _isWriteNoted, HasOverflowed) = (mark.ChangeCount, mark.IsWriteNoted, mark.HasOverflowed);
         _used.RemoveRange(mark.TableCount, _used.Count - mark.TableCount);
     }
 
@@ -124,7 +122,7 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     public void DropFirst(int length, int count)
     {
         _buffer.DropFirst(length);
-        _changeCount -= count;
+        ChangeCount -= count;
     }
 
     /// <summary>Discards the cached definitions of some tables, because the schema was changed or rolled back.</summary>
@@ -418,8 +416,8 @@ internal sealed unsafe class ChangeCapture(Connection connection)
 
     private void Count()
     {
-        _changeCount++;
-        _hasOverflowed |= _buffer.BytesWritten - _writeStart > _writeBytesMax;
+        ChangeCount++;
+        HasOverflowed |= _buffer.BytesWritten - _writeStart > _writeBytesMax;
     }
 
     private int NumberOf(ChangedTable table)

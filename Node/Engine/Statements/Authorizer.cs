@@ -33,7 +33,6 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     private string? _pragma;
 
     private bool _hasUpdatedSchema;
-    private StatementContext _context;
 
     /// <summary>
     /// Set while the writer compiles or executes a client's read that is not logged. It may also describe the schema and the connection.
@@ -75,7 +74,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     public string? Refusal { get; private set; }
 
     /// <summary>The context of the last compiled statement, for <see cref="BeginStep"/>.</summary>
-    public StatementContext Context => _context;
+    public StatementContext Context { get; private set; }
 
     /// <summary>The tables whose rows the last compiled statement may change, also through triggers and foreign keys.</summary>
     public IReadOnlyList<string> WrittenTables => _writtenTables;
@@ -84,7 +83,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     /// <param name="maySetPragma">See <see cref="StatementContext.MaySetPragma"/>.</param>
     public void BeginPrepare(string sql, bool maySetPragma)
     {
-        _context = new(maySetPragma, IsAlterTable: false, sql);
+        Context = new(maySetPragma, IsAlterTable: false, sql);
         _preparing = true;
         _schema = _temporary = _rows = _statistics = _asked = _selects = _hasUpdatedSchema = MayHaveOpenedVirtualTable = false;
         _schemaSummary = _rowSummary = null;
@@ -150,7 +149,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     }
 
     /// <summary>Must be called before a statement is executed, because SQLite may compile it again. Clears the last rejection.</summary>
-    public void BeginStep(StatementContext context = default) => (_context, Refusal) = (context, null);
+    public void BeginStep(StatementContext context = default) => (Context, Refusal) = (context, null);
 
     /// <summary>
     /// Decides about an operation. The arguments are UTF-8 and empty if SQLite passes none. Their meaning depends on the action.
@@ -223,7 +222,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
                 );
 
             case AuthorizerAction.Function:
-                return forWrites && extensions.IsUnstable(Text(second)) && (isIndirect || _context.MayCall(Text(second)))
+                return forWrites && extensions.IsUnstable(Text(second)) && (isIndirect || Context.MayCall(Text(second)))
                     ? Refuse(
                         $"{Text(second)}() is not available in writes: the extension does not declare it as deterministic, so replicas "
                             + "could differ. Query it first, and send the value as a parameter."
@@ -418,7 +417,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         var use = KnownPragmas.UseOf(name);
 
         // During execution, this comes only from ALTER TABLE, which checks the rows for a new constraint.
-        var isConstraintCheck = !_preparing && _context.IsAlterTable && Is(pragma, "quick_check"u8);
+        var isConstraintCheck = !_preparing && Context.IsAlterTable && Is(pragma, "quick_check"u8);
         if (
             forWrites
             && (!IsDescribing || use == PragmaUse.Maintain)
@@ -430,7 +429,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         }
 
         var isSetting = use is PragmaUse.Read or PragmaUse.Tune or PragmaUse.Report or PragmaUse.Transaction;
-        if (use == PragmaUse.None || (isSetting && hasArgument && !_context.MaySetPragma))
+        if (use == PragmaUse.None || (isSetting && hasArgument && !Context.MaySetPragma))
         {
             return Refuse(
                 $"PRAGMA {name} is not available{(use == PragmaUse.None ? "" : " with a value")}. Available: {KnownPragmas.List}."
@@ -459,12 +458,12 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             _temporary |= Is(schema, "temp"u8);
             _schema |= !Is(schema, "temp"u8);
             _schemaSummary ??= new(NameOf(action), Text(name));
-            _context = _context with { IsAlterTable = _schemaSummary.Operation == NameOf(AuthorizerAction.AlterTable) };
+            Context = Context with { IsAlterTable = _schemaSummary.Operation == NameOf(AuthorizerAction.AlterTable) };
         }
     }
 
     /// <summary>Whether this is the table with which <c>ALTER TABLE</c> checks the rows for a new constraint.</summary>
-    private bool IsAlterTableCheck(ReadOnlySpan<byte> table) => _context.IsAlterTable && Is(table, "pragma_quick_check"u8);
+    private bool IsAlterTableCheck(ReadOnlySpan<byte> table) => Context.IsAlterTable && Is(table, "pragma_quick_check"u8);
 
     /// <summary>
     /// Whether <c>ALTER TABLE</c> calls a function that writers replace. To check the rows for a new constraint, SQLite uses its built-in
@@ -472,7 +471,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     /// </summary>
     private bool IsReplacedInNewConstraint(ReadOnlySpan<byte> function) =>
         _preparing
-        && _context.IsAlterTable
+        && Context.IsAlterTable
         && (
             Is(function, "random"u8)
             || Is(function, "randomblob"u8)
@@ -480,7 +479,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             || OwnStateFunctions.Contains(Text(function))
             || MathFunctions.Contains(Text(function))
         )
-        && _context.MayCall(Text(function));
+        && Context.MayCall(Text(function));
 
     private static string NameOf(AuthorizerAction action) =>
         action switch
