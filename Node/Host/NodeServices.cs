@@ -131,15 +131,9 @@ internal static class NodeServices
             settings.Http.EffectiveConnectionsPerAddressMax,
             provider.GetRequiredService<ILogger<ConnectionLimit>>()
         ));
-        services.AddSingleton(provider => new AccessControl(
-            provider.GetRequiredService<Authority>(),
-            provider.GetRequiredService<TokenDirectory>(),
-            provider.GetRequiredService<BrowserGuard>(),
-            provider.GetRequiredService<ConnectionLimit>(),
-            provider.GetRequiredService<TokenUses>(),
-            SecretsOf(provider),
-            location.IsLoopback
-        ));
+        services.AddSingleton(provider =>
+            ActivatorUtilities.CreateInstance<AccessControl>(provider, SecretsOf(provider), location.IsLoopback)
+        );
         services.AddSingleton<TokenConfirmation>();
         services.AddSingleton<SchemaGate>();
         services.AddSingleton(_ => new Gates(settings.Http.RequestsMax));
@@ -163,7 +157,6 @@ internal static class NodeServices
             ActivatorUtilities.CreateInstance<DatabaseRestores>(provider, provider.GetRequiredService<ClusterNode>().Replica.Storage.Log)
         );
         services.AddSingleton<BackupEndpoints>();
-        services.AddSingleton(settings.Http);
         services.AddSingleton<ImportEndpoint>();
         services.AddSingleton<StreamStore>();
         services.AddSingleton<TransactionStore>();
@@ -237,11 +230,7 @@ internal static class NodeServices
             ));
         }
 
-        services.AddSingleton(provider => new ScaleDown(
-            settings,
-            provider.GetRequiredService<ClusterNode>(),
-            provider.GetRequiredService<ILogger<ScaleDown>>()
-        ));
+        services.AddSingleton(provider => ActivatorUtilities.CreateInstance<ScaleDown>(provider, settings));
         services.AddHostedService(provider => ActivatorUtilities.CreateInstance<OrderlyStop>(provider, settings.Http.ShutdownDelay));
     }
 

@@ -59,12 +59,7 @@ internal sealed class ReplicaComparison(ReplicaReader source, IReadOnlyList<Repl
             _findings.Add(
                 problem.Code == ErrorCodes.NoSuchDatabase
                     ? new(FindingKind.Schema, database, null, $"database {database}: missing on {replica.Name}")
-                    : new(
-                        FindingKind.Undecided,
-                        database,
-                        null,
-                        $"database {database}: {replica.Name} did not return its schema: {problem.Message}"
-                    )
+                    : Undecided(database, null, $"database {database}: {replica.Name} did not return its schema: {problem.Message}")
             );
         }
 
@@ -171,7 +166,7 @@ internal sealed class ReplicaComparison(ReplicaReader source, IReadOnlyList<Repl
 
         return new(database, table, contents, finding);
 
-        TableComparison Unread(string detail) => new(database, table, [], new(FindingKind.Undecided, database, table, detail));
+        TableComparison Unread(string detail) => new(database, table, [], Undecided(database, table, detail));
     }
 
     /// <returns>The first difference, if any, and the number of identical rows before it.</returns>
@@ -202,19 +197,14 @@ internal sealed class ReplicaComparison(ReplicaReader source, IReadOnlyList<Repl
                 }
 
                 return (
-                    new(
-                        FindingKind.Undecided,
-                        database,
-                        table,
-                        $"table {table}: {replica.Name} did not return row {same + 1}: {problem.Message}"
-                    ),
+                    Undecided(database, table, $"table {table}: {replica.Name} did not return row {same + 1}: {problem.Message}"),
                     same
                 );
             }
 
             if (reading.Answers.Count == 0)
             {
-                return (new(FindingKind.Undecided, database, table, $"table {table}: no node was available to read it"), same);
+                return (Undecided(database, table, $"table {table}: no node was available to read it"), same);
             }
 
             if (!reading.Agree)
@@ -271,14 +261,7 @@ internal sealed class ReplicaComparison(ReplicaReader source, IReadOnlyList<Repl
         var reading = await source.ReadAsync(holders, database, _ => new(SequencesSql, []), cancellation);
         foreach (var (replica, problem) in reading.Refusals)
         {
-            Note(
-                new(
-                    FindingKind.Undecided,
-                    database,
-                    "sqlite_sequence",
-                    $"AUTOINCREMENT counters: {replica.Name} did not return them: {problem.Message}"
-                )
-            );
+            Note(Undecided(database, "sqlite_sequence", $"AUTOINCREMENT counters: {replica.Name} did not return them: {problem.Message}"));
         }
 
         if (reading.Refusals.Count == 0 && !reading.Agree)
@@ -296,13 +279,10 @@ internal sealed class ReplicaComparison(ReplicaReader source, IReadOnlyList<Repl
         }
     }
 
+    private static Finding Undecided(string database, string? name, string detail) => new(FindingKind.Undecided, database, name, detail);
+
     private static Finding Moving(string database, string name, string what) =>
-        new(
-            FindingKind.Undecided,
-            database,
-            name,
-            $"{what}: the replicas could not be read at the same log index because of continuous writes"
-        );
+        Undecided(database, name, $"{what}: the replicas could not be read at the same log index because of continuous writes");
 
     private void Note(Finding? finding)
     {

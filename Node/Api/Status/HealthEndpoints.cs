@@ -1,6 +1,7 @@
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Requests.Readiness;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
+using CheckStatus = Microsoft.Extensions.Diagnostics.HealthChecks.HealthStatus;
 
 namespace DistDb.Node.Api.Status;
 
@@ -49,7 +50,7 @@ internal static class HealthEndpoints
     private static async Task<IResult> AnswerAsync(string what, HttpContext context, HealthCheckService checks, INodeMonitor monitor)
     {
         var report = await checks.CheckHealthAsync(c => c.Tags.Contains(what), context.RequestAborted);
-        var isGood = report.Status == HealthStatusOf.Good;
+        var isGood = report.Status == CheckStatus.Healthy;
 
         // The reasons can name any database.
         var mayKnow = context.Features.Get<ClientAccess>() is { Databases.Count: 0 };
@@ -65,7 +66,7 @@ internal static class HealthEndpoints
                     [
                         .. report.Entries.Select(e => new HealthCheckStatus(
                             e.Key,
-                            e.Value.Status == HealthStatusOf.Good,
+                            e.Value.Status == CheckStatus.Healthy,
                             e.Value.Description
                         )),
                     ]
@@ -74,16 +75,5 @@ internal static class HealthEndpoints
             ApiJsonContext.Default.HealthStatus,
             statusCode: isGood ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable
         );
-    }
-
-    /// <summary>Avoids a conflict with the name of ASP.NET Core's type.</summary>
-    private static class HealthStatusOf
-    {
-        public const Microsoft.Extensions.Diagnostics.HealthChecks.HealthStatus Good = Microsoft
-            .Extensions
-            .Diagnostics
-            .HealthChecks
-            .HealthStatus
-            .Healthy;
     }
 }

@@ -195,26 +195,16 @@ internal sealed class ColumnDefinitionParser
             throw Unexpected(Expected);
         }
 
-        switch (token.Kind)
+        return token.Kind switch
         {
-            case SqlTokenKind.Number:
-                _tokens.Take();
-                return SqlLiteral.Of(ReadNumber((isNegative ? "-" : "") + token.Text), _where);
-            case SqlTokenKind.Text:
-                _tokens.Take();
-                return SqlLiteral.Of(SqlValue.From(token.Text), _where);
-            case SqlTokenKind.Blob:
-                _tokens.Take();
-                return SqlLiteral.Of(SqlValue.From(Convert.FromHexString(token.Text)), _where);
-            case SqlTokenKind.Word when Instants.Append("NULL").FirstOrDefault(Takes) is { } word:
-                return word;
-            case SqlTokenKind.Word when Takes("TRUE"):
-                return "1";
-            case SqlTokenKind.Word when Takes("FALSE"):
-                return "0";
-            default:
-                throw Unexpected(Expected);
-        }
+            SqlTokenKind.Number => SqlLiteral.Of(ReadNumber((isNegative ? "-" : "") + _tokens.Take().Text), _where),
+            SqlTokenKind.Text => SqlLiteral.Of(SqlValue.From(_tokens.Take().Text), _where),
+            SqlTokenKind.Blob => SqlLiteral.Of(SqlValue.From(Convert.FromHexString(_tokens.Take().Text)), _where),
+            SqlTokenKind.Word when Instants.Append("NULL").FirstOrDefault(Takes) is { } word => word,
+            SqlTokenKind.Word when Takes("TRUE") => "1",
+            SqlTokenKind.Word when Takes("FALSE") => "0",
+            _ => throw Unexpected(Expected),
+        };
     }
 
     private SqlValue ReadNumber(string text) =>

@@ -216,23 +216,13 @@ internal sealed class RaftLoop : IDisposable
     /// <summary>
     /// Writes the log file again if it was deleted; see <see cref="RaftStorage.RestoreFile"/>. Must not be called within this loop.
     /// </summary>
-    public Task RestoreFileAsync()
-    {
-        var done = _options.Runtime.NewCompletion();
-        Post(new RestoreFileInput(done));
-        return done.Task;
-    }
+    public Task RestoreFileAsync() => PostAsync(done => new RestoreFileInput(done));
 
     /// <summary>
     /// Stores the <see cref="CommitIndex"/> now, so that this node can apply its committed entries again after a power failure, even
     /// without a majority. Concurrent calls share a sync. The task never completes if the loop ends first.
     /// </summary>
-    public Task StoreCommitIndexAsync()
-    {
-        var done = _options.Runtime.NewCompletion();
-        Post(new StoreCommitIndexInput(done));
-        return done.Task;
-    }
+    public Task StoreCommitIndexAsync() => PostAsync(done => new StoreCommitIndexInput(done));
 
     /// <summary>
     /// Requests a sync of the log, unless the log is synced anyway before the loop handles the request; see <see cref="DiskProbe"/>.
@@ -271,12 +261,8 @@ internal sealed class RaftLoop : IDisposable
     /// Continues after an installed snapshot's entry. The change is on disk when the task completes. Must not be called within this loop.
     /// </summary>
     /// <param name="replaceLog">Extends or replaces the log so that it reaches that entry. Called within this loop.</param>
-    public Task InstallSnapshotAsync(LogIndex index, Action<RaftStorage> replaceLog)
-    {
-        var done = _options.Runtime.NewCompletion();
-        Post(new SnapshotInput(index, replaceLog, done));
-        return done.Task;
-    }
+    public Task InstallSnapshotAsync(LogIndex index, Action<RaftStorage> replaceLog) =>
+        PostAsync(done => new SnapshotInput(index, replaceLog, done));
 
     /// <summary>
     /// Returns an index: once this node has applied it, a local read is linearizable. Waits for a leader and a majority until cancelled.
@@ -333,17 +319,19 @@ internal sealed class RaftLoop : IDisposable
     /// node is not the leader, or if there is no such follower.
     /// </summary>
     /// <param name="to">The only follower to consider, or null.</param>
-    public Task TransferLeadershipAsync(NodeId? to = null)
-    {
-        var done = _options.Runtime.NewCompletion();
-        Post(new TransferInput(done, to));
-        return done.Task;
-    }
+    public Task TransferLeadershipAsync(NodeId? to = null) => PostAsync(done => new TransferInput(done, to));
 
     private void Post(Input input)
     {
         _inbox.Post(input);
         _executor.Signal();
+    }
+
+    private Task PostAsync(Func<TaskCompletionSource, Input> create)
+    {
+        var done = _options.Runtime.NewCompletion();
+        Post(create(done));
+        return done.Task;
     }
 
     /// <summary>Processes the waiting inputs and the elapsed time. Returns the timestamp at which the next pass is due.</summary>

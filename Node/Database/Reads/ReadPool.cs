@@ -239,8 +239,8 @@ internal sealed class ReadPool(string path, DatabaseOptions options, bool foreig
     /// Starts to check before queries that the file was not deleted or replaced. Otherwise connections opened later would read another
     /// file.
     /// </summary>
-    /// <param name="hasMoved">Asks the writer, which has the right file. It is not called once the pool was closed.</param>
-    internal void Watch(Func<bool> hasMoved)
+    /// <param name="hasMoved">Asks the writer, which has the right file. Closing the pool sets it to null.</param>
+    internal void Watch(Func<bool>? hasMoved)
     {
         lock (_watchLock)
         {
@@ -324,7 +324,7 @@ internal sealed class ReadPool(string path, DatabaseOptions options, bool foreig
         _disposed = true;
         CloseSnapshots(isForNow: false);
         CloseIdle();
-        EndWatch();
+        Watch(null);
     }
 
     /// <summary>The remaining time. Never negative, because -1 ms means no limit.</summary>
@@ -351,7 +351,7 @@ internal sealed class ReadPool(string path, DatabaseOptions options, bool foreig
         }
 
         CloseIdle();
-        EndWatch();
+        Watch(null);
     }
 
     private void Reopen()
@@ -452,14 +452,6 @@ internal sealed class ReadPool(string path, DatabaseOptions options, bool foreig
                 var reason = $"the file {path} was deleted or replaced while this node was running";
                 throw new StorageFailedException($"The database cannot be read: {reason}.", SqliteErrors.Corrupt, reason) { Path = path };
             }
-        }
-    }
-
-    private void EndWatch()
-    {
-        lock (_watchLock)
-        {
-            _hasMoved = null;
         }
     }
 

@@ -55,14 +55,9 @@ internal sealed record ChangeBatch(ChangePosition Position, int Number, long Tim
                     write = (int)reader.ReadUnsigned();
                     id = reader.ReadText() is { Length: > 0 } key ? key : null;
                     break;
-                case ChangeKind.Insert:
-                    changes.Add(ReadRow(ref reader, TableOf(ref reader, tables), write, id, Change.Insert, hasOldKey: false));
-                    break;
-                case ChangeKind.Update:
-                    changes.Add(ReadRow(ref reader, TableOf(ref reader, tables), write, id, Change.Update, hasOldKey: false));
-                    break;
-                case ChangeKind.Move:
-                    changes.Add(ReadRow(ref reader, TableOf(ref reader, tables), write, id, Change.Update, hasOldKey: true));
+                case (ChangeKind.Insert or ChangeKind.Update or ChangeKind.Move) and var row:
+                    var operation = row == ChangeKind.Insert ? Change.Insert : Change.Update;
+                    changes.Add(ReadRow(ref reader, TableOf(ref reader, tables), write, id, operation, hasOldKey: row == ChangeKind.Move));
                     break;
                 case ChangeKind.Delete:
                     var table = TableOf(ref reader, tables);

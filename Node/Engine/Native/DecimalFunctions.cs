@@ -21,29 +21,17 @@ internal static unsafe class DecimalFunctions
 
     public static void Register(Sqlite3 sqlite, nint database)
     {
-        Register(sqlite, database, "ef_add"u8, static (s, c, _, a) => Calculate(s, c, a, static (x, y) => x + y));
-        Register(sqlite, database, "ef_multiply"u8, static (s, c, _, a) => Calculate(s, c, a, static (x, y) => x * y));
-        Register(sqlite, database, "ef_divide"u8, static (s, c, _, a) => Calculate(s, c, a, static (x, y) => y == 0 ? null : x / y));
-        Register(sqlite, database, "ef_mod"u8, static (s, c, _, a) => Calculate(s, c, a, static (x, y) => y == 0 ? null : x % y));
-        Register(sqlite, database, "ef_compare"u8, Compare);
+        Add("ef_add"u8, static (s, c, _, a) => Calculate(s, c, a, static (x, y) => x + y));
+        Add("ef_multiply"u8, static (s, c, _, a) => Calculate(s, c, a, static (x, y) => x * y));
+        Add("ef_divide"u8, static (s, c, _, a) => Calculate(s, c, a, static (x, y) => y == 0 ? null : x / y));
+        Add("ef_mod"u8, static (s, c, _, a) => Calculate(s, c, a, static (x, y) => y == 0 ? null : x % y));
+        Add("ef_compare"u8, Compare);
         SqlFunction.Register(sqlite, database, "ef_negate"u8, arguments: 1, SqlFunction.OnlyInStatements, context: 0, Negate);
 
-        RegisterAggregate(sqlite, database, "ef_sum"u8, static (s, c, _, a) => Aggregate(s, c, a, static (x, y) => x + y), Finish);
-        RegisterAggregate(
-            sqlite,
-            database,
-            "ef_min"u8,
-            static (s, c, _, a) => Aggregate(s, c, a, static (x, y) => decimal.Min(x, y)),
-            Finish
-        );
-        RegisterAggregate(
-            sqlite,
-            database,
-            "ef_max"u8,
-            static (s, c, _, a) => Aggregate(s, c, a, static (x, y) => decimal.Max(x, y)),
-            Finish
-        );
-        RegisterAggregate(sqlite, database, "ef_avg"u8, static (s, c, _, a) => Aggregate(s, c, a, static (x, y) => x + y), FinishAverage);
+        AddAggregate("ef_sum"u8, static (s, c, _, a) => Aggregate(s, c, a, static (x, y) => x + y), Finish);
+        AddAggregate("ef_min"u8, static (s, c, _, a) => Aggregate(s, c, a, static (x, y) => decimal.Min(x, y)), Finish);
+        AddAggregate("ef_max"u8, static (s, c, _, a) => Aggregate(s, c, a, static (x, y) => decimal.Max(x, y)), Finish);
+        AddAggregate("ef_avg"u8, static (s, c, _, a) => Aggregate(s, c, a, static (x, y) => x + y), FinishAverage);
 
         fixed (byte* name = "EF_DECIMAL"u8)
         {
@@ -53,18 +41,13 @@ internal static unsafe class DecimalFunctions
                 throw new InvalidOperationException($"SQLite cannot register a collation (code {code}).");
             }
         }
+
+        void Add(ReadOnlySpan<byte> name, SqlFunction.Implementation function) =>
+            SqlFunction.Register(sqlite, database, name, arguments: 2, SqlFunction.OnlyInStatements, context: 0, function);
+
+        void AddAggregate(ReadOnlySpan<byte> name, SqlFunction.Implementation step, SqlFunction.Completion finish) =>
+            SqlFunction.RegisterAggregate(sqlite, database, name, SqlFunction.OnlyInStatements, step, finish);
     }
-
-    private static void Register(Sqlite3 sqlite, nint database, ReadOnlySpan<byte> name, SqlFunction.Implementation function) =>
-        SqlFunction.Register(sqlite, database, name, arguments: 2, SqlFunction.OnlyInStatements, context: 0, function);
-
-    private static void RegisterAggregate(
-        Sqlite3 sqlite,
-        nint database,
-        ReadOnlySpan<byte> name,
-        SqlFunction.Implementation step,
-        SqlFunction.Completion finish
-    ) => SqlFunction.RegisterAggregate(sqlite, database, name, SqlFunction.OnlyInStatements, step, finish);
 
     private static void Calculate(Sqlite3 sqlite, nint context, nint* arguments, Operation operation)
     {

@@ -108,8 +108,6 @@ internal sealed unsafe class RowCollector
                 case Sqlite3.TypeBlob:
                     bytes += _statement.Sqlite.sqlite3_column_bytes(_statement.Handle, i);
                     break;
-                default:
-                    break;
             }
         }
 
