@@ -5,6 +5,7 @@ using DistDb.Node.Commands;
 using DistDb.Tests.Support;
 using DistDb.Tests.System.Sqlite;
 using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Diagnostics;
 
 namespace DistDb.Tests.System.Data;
 
@@ -61,7 +62,10 @@ public sealed class SchemaWithoutEffectTests(GuardedCluster guarded) : IClassFix
     {
         await using var cluster = await ProcessCluster.StartAsync(2, "--slow-elections");
         using var file = new ReplicatedFile(cluster.Nodes, database: "main");
-        using var context = new DbContext(new DbContextOptionsBuilder().UseSqlite($"Data Source={file.Path}").Options);
+        var options = new DbContextOptionsBuilder().UseSqlite($"Data Source={file.Path}");
+
+        // Like an application that is up to date, this one has no migration to apply.
+        using var context = new DbContext(options.ConfigureWarnings(one => one.Ignore(RelationalEventId.MigrationsNotFound)).Options);
         file.Run(Start);
         await context.Database.MigrateAsync();
         cluster.Master.Kill();
