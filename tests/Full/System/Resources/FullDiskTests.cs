@@ -22,7 +22,8 @@ public sealed class FullDiskTests : IAsyncDisposable
     [Fact]
     public async Task Writes_that_do_not_fit_fail_and_give_their_space_back()
     {
-        await StartAsync([40, 40, 40]);
+        // The test compares terms, so a busy machine must cause no election.
+        await StartAsync([40, 40, 40], "--slow-elections");
         var leader = await _cluster.FindLeaderAsync();
         var term = (await leader.StatusAsync())!.Value.GetProperty("term").GetInt64();
 
