@@ -11,7 +11,12 @@ internal static class HelpHeading
     /// <summary>Adds options to a command, and lists them under a heading.</summary>
     public static void Add(this Command command, string heading, IEnumerable<Option> options)
     {
-        foreach (var option in options) { command.Add(option); _headings.AddOrUpdate(option, heading); } }
+        foreach (var option in options)
+        {
+            command.Add(option);
+            _headings.AddOrUpdate(option, heading);
+        }
+    }
 
     /// <summary>Adds options without a heading.</summary>
     public static void AddRange(this Command command, IEnumerable<Option> options) => options.ToList().ForEach(command.Add);

@@ -4,7 +4,7 @@ using System.Text.Json;
 namespace DistDb.Data.Core;
 
 /// <summary>
-/// Converts SQL values to JSON and back, in nodes and tools, without loss: integers exactly, reals always with a fraction or an exponent
+/// Converts SQL values to JSON, in nodes and tools, without loss: integers exactly, reals always with a fraction or an exponent
 /// (so that 1.0 stays a real), blobs as <c>{"base64": "..."}</c>.
 /// </summary>
 internal static class SqlValueJson
@@ -38,16 +38,6 @@ internal static class SqlValueJson
                 throw new ArgumentOutOfRangeException(nameof(value), value.Kind, null);
         }
     }
-
-    /// <summary>
-    /// Reads a number. With a fraction or an exponent it is a real, even if its value is whole. A real that is too large becomes infinite.
-    /// </summary>
-    /// <exception cref="FormatException">It is not a number.</exception>
-    /// <exception cref="OverflowException">It is an integer of more than 64 bits.</exception>
-    public static SqlValue ReadNumber(ReadOnlySpan<byte> json) =>
-        json.IndexOfAny((byte)'.', (byte)'e', (byte)'E') < 0
-            ? SqlValue.From(long.Parse(json, CultureInfo.InvariantCulture))
-            : SqlValue.From(double.Parse(json, CultureInfo.InvariantCulture));
 
     /// <summary>
     /// Writes a real so that reading it returns the same value. JSON has no infinity, so it is written as a number that is too large for a

@@ -25,8 +25,7 @@ internal sealed unsafe class InternalStatement(Connection connection, string sql
     /// <inheritdoc cref="Sqlite3.RecompileCount"/>
     public int RecompileCount => _sqlite.RecompileCount(Handle);
 
-    public InternalStatement Bind(int position, long value)
-    => Bound(_sqlite.sqlite3_bind_int64(Handle, position, value));
+    public InternalStatement Bind(int position, long value) => Bound(_sqlite.sqlite3_bind_int64(Handle, position, value));
 
     public InternalStatement Bind(int position, string value)
     {

@@ -59,7 +59,7 @@ internal static class BackupTool
             key.Option,
         };
         command.AddRange([.. check.All, key.AllowUnencrypted]);
-connection.AddTo(command);
+        connection.AddTo(command);
         command.SetTool(
             async (parsed, cancellation) =>
             {

@@ -73,7 +73,7 @@ internal sealed partial class CsvImport(ConnectionSettings settings, string data
         }
         catch (NodeFailure e) when (e.Code is ErrorCodes.BadRequest or ErrorCodes.Constraint or ErrorCodes.SqlError)
         {
-            throw new ToolException($"{path}: {ForTools(e.Message)}", ExitCode.Failure);
+            throw new ToolException($"{path}: {ForTools(e.Message)}");
         }
     }
 

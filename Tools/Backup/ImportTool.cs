@@ -109,7 +109,7 @@ internal static class ImportTool
                             }
                             catch (InvalidDataException e)
                             {
-                                throw new ToolException($"{e.Message} Nothing was imported.", ExitCode.Failure);
+                                throw new ToolException($"{e.Message} Nothing was imported.");
                             }
                         }
                     );
@@ -139,8 +139,7 @@ internal static class ImportTool
         )
         {
             throw new ToolException(
-                $"{path} contains no tables, so it may be incomplete. Nothing was imported; for an empty database, use CREATE DATABASE.",
-                ExitCode.Failure
+                $"{path} contains no tables, so it may be incomplete. Nothing was imported; for an empty database, use CREATE DATABASE."
             );
         }
     }

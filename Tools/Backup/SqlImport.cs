@@ -41,7 +41,7 @@ internal static class SqlImport
             {
                 if (ScriptReader.IsCommand(statement.Text))
                 {
-                    throw new ToolException($"line {statement.Line}: \"{statement.Text}\" is a shell command, not SQL.", ExitCode.Failure);
+                    throw new ToolException($"line {statement.Line}: \"{statement.Text}\" is a shell command, not SQL.");
                 }
 
                 // Set before each statement, because the provider releases the callback.
@@ -60,18 +60,18 @@ internal static class SqlImport
                         ? " If this is not an SQL script: CSV needs --table, a backup of all databases needs 'distdb restore --from', "
                             + "and a compressed or encrypted file must be unpacked first."
                         : "";
-                throw new ToolException($"line {statement.Line}: {e.Message} Nothing was imported.{advice}", ExitCode.Failure);
+                throw new ToolException($"line {statement.Line}: {e.Message} Nothing was imported.{advice}");
             }
         }
 
         if (raw.sqlite3_get_autocommit(connection.Handle) == 0)
         {
-            throw new ToolException("The file ends within a transaction and may be incomplete. Nothing was imported.", ExitCode.Failure);
+            throw new ToolException("The file ends within a transaction and may be incomplete. Nothing was imported.");
         }
 
         if (lacksEnd)
         {
-            throw new ToolException("The dump lacks its last statement. Nothing was imported; dump the database again.", ExitCode.Failure);
+            throw new ToolException("The dump lacks its last statement. Nothing was imported; dump the database again.");
         }
     }
 

@@ -158,8 +158,7 @@ internal static class BenchTool
         return nodes.Length > 0
             ? nodes
             : throw new ToolException(
-                $"The cluster has no {(through == "all" ? "node" : through)} that can be reached; see 'distdb status'.",
-                ExitCode.Failure
+                $"The cluster has no {(through == "all" ? "node" : through)} that can be reached; see 'distdb status'."
             );
     }
 

@@ -139,7 +139,7 @@ internal static class SendDummyTool
         }
 
         var master = cluster.Nodes.FirstOrDefault(node => node.Id == cluster.Master)
-            ?? throw new ToolException($"The master, node {cluster.Master}, is not a member of the cluster.", ExitCode.Failure);
+            ?? throw new ToolException($"The master, node {cluster.Master}, is not a member of the cluster.");
         var create = NodeRequest.Exec(CreateTableSql) with { Id = NewId() };
         var address = connection.AddressOf(master.Address);
         try
@@ -150,8 +150,7 @@ internal static class SendDummyTool
         {
             throw new ToolException(
                 $"The table users could not be created; this requires the master (node {master.Id}): "
-                    + $"{ApiAdvice.ForTools(e).TrimEnd('.')}.",
-                ExitCode.Failure
+                    + $"{ApiAdvice.ForTools(e).TrimEnd('.')}."
             );
         }
     }

@@ -19,7 +19,7 @@ internal sealed class NodeOptions
     public void AddTo(Command command)
     {
         command.AddRange([.. _location.All, .. _join.All]);
-command.Add("Security", _secrets.All.Concat(_tls.All));
+        command.Add("Security", _secrets.All.Concat(_tls.All));
         command.Add("Limits", _tuning.Of(SettingGroup.Limits));
         command.Add("Replication", _tuning.Of(SettingGroup.Replication));
         command.Add("Backups and archive", _backups.All);

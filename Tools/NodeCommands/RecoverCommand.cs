@@ -36,7 +36,7 @@ internal static class RecoverCommand
             yes,
         };
         command.AddRange(location.All);
-command.SetAction(parsed =>
+        command.SetAction(parsed =>
         {
             var (output, error) = (parsed.InvocationConfiguration.Output, parsed.InvocationConfiguration.Error);
             try

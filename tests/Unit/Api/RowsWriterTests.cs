@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Globalization;
 using System.Text;
+using System.Text.Json;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Hrana;
 using DistDb.Node.Api.Pipeline;
@@ -81,7 +82,7 @@ public sealed class RowsWriterTests
     public void Powers_of_two_are_written_exactly()
     {
         var powers = Enumerable.Range(-1074, 2098).SelectMany(exponent => (double[])[Math.ScaleB(1, exponent), Math.ScaleB(-1, exponent)]);
-        powers.Where(x => SqlValueJson.ReadNumber(Encoding.UTF8.GetBytes(SqlValueJson.RealText(x))).Real != x).Should().BeEmpty();
+        powers.Where(x => JsonElement.Parse(SqlValueJson.RealText(x)).GetDouble() != x).Should().BeEmpty();
     }
 
     [Fact]
