@@ -47,6 +47,7 @@ internal static class BreadthCommand
                 {
                     // PostgreSQL runs as another user.
                     folder.UnixFileMode |= UnixFileMode.GroupExecute | UnixFileMode.OtherExecute;
+                    FileSite.UseOwnLibrary(folder.FullName);
                     await using var run = new BreadthRun(
                         folder.FullName,
                         Math.Max(1, parsed.GetValue(rounds)),

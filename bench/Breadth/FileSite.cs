@@ -1,11 +1,26 @@
+using System.Runtime.InteropServices;
 using DistDb.Bench.Applications;
 using Microsoft.Data.Sqlite;
+using SQLitePCL;
 
 namespace DistDb.Bench.Breadth;
 
 /// <summary>Plain SQLite files in WAL mode with durable commits. The file of a database is <c>name.db</c>.</summary>
 internal sealed class FileSite(string folder, CancellationToken cancellation) : Site(folder, cancellation)
 {
+    /// <summary>
+    /// Gives Microsoft.Data.Sqlite its own copy of SQLite. An embedded node counts the allocations of its library, which would slow down
+    /// the plain files too. Call it before anything uses SQLite.
+    /// </summary>
+    public static void UseOwnLibrary(string folder)
+    {
+        const string Name = "libe_sqlite3.so";
+        var copy = Path.Combine(folder, Name);
+        File.Copy(Path.Combine(AppContext.BaseDirectory, "runtimes", RuntimeInformation.RuntimeIdentifier, "native", Name), copy);
+        NativeLibrary.SetDllImportResolver(typeof(SQLite3Provider_e_sqlite3).Assembly, (_, _, _) => NativeLibrary.Load(copy));
+        raw.SetProvider(new SQLite3Provider_e_sqlite3());
+    }
+
     public override Target TargetOf(string database) => Target.Sqlite("the file", PathOf(database));
 
     public override async Task LoadAsync(Dataset data)
