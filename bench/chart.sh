@@ -15,7 +15,8 @@ measure() { # name option...
 
 measure peers --peers dqlite,etcd,postgresql --clients 1,64 --practice 1 --warm-up 0 --failovers 0
 measure provider --provider --practice 2 --warm-up 0
-measure bridge --round-trip 2ms --bridge follower --workloads page,tpcb --clients 1,16 --practice 5
+measure bridge-alone --round-trip 2ms --bridge follower --workloads page,tpcb --clients 1 --practice 5
+measure bridge --round-trip 2ms --bridge follower --workloads tpcb --clients 16 --practice 11
 
 heading() { echo "\"{/:Bold $1}\" 1"; }
 
@@ -27,8 +28,8 @@ bar() { # label name workload clients system
 
 {
   heading "PostgreSQL 2 ms away; DistDb with a node in the application"
-  bar "page of 20 reads, 1 caller" bridge page 1 postgresql
-  bar "TPC-B, 1 caller" bridge tpcb 1 postgresql
+  bar "page of 20 reads, 1 caller" bridge-alone page 1 postgresql
+  bar "TPC-B, 1 caller" bridge-alone tpcb 1 postgresql
   bar "TPC-B, 16 callers" bridge tpcb 16 postgresql
   heading "PostgreSQL; both as local servers, from C#"
   bar "reads by key, 64 callers" provider key 64 postgresql
