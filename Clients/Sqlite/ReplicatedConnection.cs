@@ -96,6 +96,7 @@ internal sealed class ReplicatedConnection
     /// <summary>Called after each rollback, or null. Microsoft.Data.Sqlite learns of an <c>OR ROLLBACK</c> only from this.</summary>
     public Action? RollbackHook { get; set; }
 
+    /// <summary>Cancelled by the next <see cref="Interrupt"/>.</summary>
     public CancellationToken Interruption => Volatile.Read(ref _interruption).Token;
 
     /// <summary>Its prepared statements, the oldest first.</summary>

@@ -26,6 +26,7 @@ namespace DistDb.Node.Lanes;
 /// </summary>
 /// <param name="disks">Scales the limits that an entry records to the size of the disk.</param>
 /// <param name="send">Sends a message to a node, which may be this one.</param>
+/// <param name="stopped">Cancelled when the node stops.</param>
 internal sealed class BatchExecutor(
     DatabaseSet databases,
     RaftLoop raft,

@@ -40,6 +40,7 @@ internal sealed class ExecutedBatch(EntryScope scope, Term term, long begunAt)
 
     /// <summary>The entry to propose.</summary>
     /// <param name="self">This node. Other nodes answer their own clients when they execute the entry.</param>
+    /// <param name="mayRejectCommit">Whether SQLite may reject the commit because of the data.</param>
     public OpenEntry ToEntry(NodeId self, bool mayRejectCommit) =>
         new(
             Scope,

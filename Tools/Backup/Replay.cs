@@ -10,6 +10,7 @@ namespace DistDb.Tools.Backup;
 
 /// <summary>Rolls a backup forward by replaying archived log entries.</summary>
 /// <param name="archives">Directories with archived log segments.</param>
+/// <param name="extensions">The SQLite extensions that the nodes had loaded.</param>
 /// <param name="keys">The keys for an encrypted archive, or null.</param>
 /// <param name="console">Shows the progress and the result.</param>
 internal sealed class Replay(

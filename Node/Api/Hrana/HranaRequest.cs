@@ -10,6 +10,7 @@ namespace DistDb.Node.Api.Hrana;
 
 /// <summary>The context of a request to a stream.</summary>
 /// <param name="ShownToken">Its token as sent, or null.</param>
+/// <param name="Cancellation">Cancelled when the client has disconnected.</param>
 internal sealed record HranaRequest(
     ClientAccess Access,
     string Client,

@@ -60,6 +60,7 @@ internal sealed class ArchiveReplay : IDisposable
     /// <summary>Copies a backup to a new file and opens it.</summary>
     /// <param name="timeline">The timeline whose log is replayed.</param>
     /// <param name="staging">The staging databases to replay too. Their files are created beside the new one.</param>
+    /// <param name="extensions">The extensions that the nodes had loaded.</param>
     /// <exception cref="IOException">The file cannot be copied.</exception>
     /// <exception cref="SqliteException">The backup is damaged.</exception>
     /// <exception cref="StorageFailedException">The backup is damaged, or the disk failed.</exception>

@@ -20,6 +20,7 @@ internal static class PointInTime
     /// stores.</param>
     /// <param name="outputPath">The file to create; must not exist. It is a normal backup, which can be used for <c>POST /restore</c> or as
     /// the start of another restore.</param>
+    /// <param name="extensions">The extensions that the nodes had loaded.</param>
     /// <param name="keys">The keys for an encrypted archive, or null.</param>
     /// <param name="progress">Receives the finished and the total work; may be null.</param>
     /// <param name="cancellationToken">Cancels the operation between two entries.</param>
@@ -65,6 +66,7 @@ internal static class PointInTime
     /// <param name="only">The only database to roll forward, or null for all. It is an error if it was dropped.</param>
     /// <param name="isLost">Selects the databases whose files are lacking. They must not be taken for new, empty ones.</param>
     /// <param name="archives">The log archives; directories, or locations in object stores.</param>
+    /// <param name="extensions">The extensions that the nodes had loaded.</param>
     /// <param name="keys">The keys for an encrypted archive, or null.</param>
     /// <param name="progress">Receives the finished and the total work; may be null.</param>
     /// <param name="cancellationToken">Cancels the operation between two entries.</param>

@@ -28,6 +28,7 @@ internal sealed class LaneTransaction(TransactionOptions options, TransactionJou
 
     public TransactionJournal Journal => journal;
 
+    /// <summary>Cancelled when the transaction has ended.</summary>
     public CancellationTokenSource Ended { get; } = new();
 
     /// <summary>See <see cref="WriteCommand.AsOf"/>; null until this node has the database.</summary>

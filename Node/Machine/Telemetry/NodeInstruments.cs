@@ -211,6 +211,7 @@ internal sealed class NodeInstruments : IDisposable
     }
 
     /// <summary>Records that a majority has this leader's entry.</summary>
+    /// <param name="duration">The time since its proposal.</param>
     public void EntryCommitted(TimeSpan duration) => _commit.Record(duration.TotalSeconds);
 
     /// <summary>Records that an entry was applied.</summary>

@@ -62,6 +62,7 @@ internal sealed class VerificationRun(
     public void Hurry() => _isHurried = true;
 
     /// <summary>Runs the verification, and publishes its result.</summary>
+    /// <param name="cancellationToken">Cancelled when the node stops.</param>
     public async Task<VerifyAnswer> RunAsync(Func<string, long> bytesOf, CancellationToken cancellationToken)
     {
         var pause = TimeSpan.Zero;
