@@ -163,7 +163,8 @@ internal sealed class ReplicatedStatement
     /// <summary>Executes it or reads its next row, and returns the result code.</summary>
     /// <exception cref="DistDbException">
     /// The application has asked for the columns before the first step, and the step of a file could not fail in this way. That is how
-    /// sqlite-net runs a query, and it takes any error code for the end of the rows: an unreachable cluster would look like an empty table.
+    /// sqlite-net runs a query, and it takes any error code for the end of the rows: an unreachable cluster would look like an empty table
+    /// (findings/sqlite-net-query-ignores-errors.sh).
     /// </exception>
     public int Step()
     {

@@ -36,10 +36,8 @@ internal sealed record NodeStatus
 
     public required long AppliedIndex { get; init; }
 
-    /// <summary>
-    /// The last entry that is applied, or deferred on purpose (docs/design/lanes.md). Lag is measured from it. Null before version 0.7.
-    /// </summary>
-    public long? ReachedIndex { get; init; }
+    /// <summary>The last entry that is applied, or deferred on purpose (docs/design/lanes.md). Lag is measured from it.</summary>
+    public required long ReachedIndex { get; init; }
 
     /// <inheritdoc cref="NodeView.TokensIndex"/>
     public long? TokensIndex { get; init; }
@@ -259,7 +257,7 @@ internal sealed record ClusterStatus(int Node, int Master, int? Leader, IReadOnl
 
     /// <summary>The number of committed entries that a node has yet to apply.</summary>
     internal long LagOf(NodeStatus node) =>
-        Math.Max(0, Nodes.Max(n => n.Status?.CommitIndex ?? 0) - (node.ReachedIndex ?? node.AppliedIndex));
+        Math.Max(0, Nodes.Max(n => n.Status?.CommitIndex ?? 0) - node.ReachedIndex);
 
     /// <inheritdoc cref="NodeStatus.For"/>
     internal ClusterStatus For(ClientAccess access) =>

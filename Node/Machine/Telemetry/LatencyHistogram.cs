@@ -4,7 +4,7 @@ namespace DistDb.Node.Machine.Telemetry;
 
 /// <summary>
 /// A latency histogram whose buckets are at most 1/64 of their value wide, so memory use does not grow with the run time. One task adds
-/// values; other tasks may read concurrently and see an almost consistent state.
+/// values; other tasks may read concurrently and see an almost consistent state. HdrHistogram can throw in such reads.
 /// </summary>
 internal sealed class LatencyHistogram
 {

@@ -158,6 +158,7 @@ internal sealed class FakeNode : IAsyncDisposable
             Term = 1,
             CommitIndex = Index,
             AppliedIndex = Index,
+            ReachedIndex = Index,
             FirstLogIndex = 1,
             LastLogIndex = Index,
             StalenessMs = 0,

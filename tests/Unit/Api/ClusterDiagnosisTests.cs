@@ -43,7 +43,7 @@ public sealed class ClusterDiagnosisTests
         ShouldReport(_good with { CertificateExpiresAt = _now.AddDays(2) }, "certificates", "expires at 2026-05-03 12:00:00Z");
         ShouldReport(_good, "backups", "newest backup from 2026-05-01 09:00:00Z", n => n with { NewestBackupAt = _now.AddHours(-3) });
         ShouldReport(_good, "backups", "Node 1 has no backup", n => n with { NewestBackupAt = null });
-        ShouldReport(_good, "lag", "Node 1 is 5000 log entries behind", n => n with { AppliedIndex = 5000 });
+        ShouldReport(_good, "lag", "Node 1 is 5000 log entries behind", n => n with { ReachedIndex = 5000 });
         ShouldReport(_good, "versions", "1.0 and 2.0", n => n with { Versions = n.Versions with { Distdb = "2.0" } });
         ShouldReport(_good, "versions", "not complete, because x", n => n with { Versions = n.Versions with { UpgradeObstacle = "x" } });
     }
@@ -165,7 +165,7 @@ public sealed class ClusterDiagnosisTests
     public void Follower_that_is_seconds_behind_is_reported_instead_of_its_clock(long index)
     {
         var leader = Node(0, _good) with { Peers = [new(1, "http://n1", "node", "voter", true, 0, 20, null, LagS: 9)] };
-        var follower = Node(1, _good with { Time = _now.AddSeconds(-9) }) with { AppliedIndex = index, CommitIndex = index };
+        var follower = Node(1, _good with { Time = _now.AddSeconds(-9) }) with { AppliedIndex = index, ReachedIndex = index, CommitIndex = index };
 
         var problem = Cluster(leader, follower).Checks.Should().ContainSingle(c => !c.Ok).Subject;
 
@@ -251,7 +251,7 @@ public sealed class ClusterDiagnosisTests
             ProblemKind.NodeWaiting => With(node with { Waiting = "Start node 2." }),
             ProblemKind.OtherCluster => With(node with { ForeignNodes = [2] }),
             ProblemKind.MoveUnfinished => Cluster(node with { Moves = [new("shop", "leaving", "http://b")] }),
-            ProblemKind.NodeBehind => With(node with { AppliedIndex = 1 }),
+            ProblemKind.NodeBehind => With(node with { ReachedIndex = 1 }),
             ProblemKind.VersionsDiffer => With(node with { Versions = node.Versions with { Distdb = "2.0" } }),
             ProblemKind.UpgradeIncomplete => With(node with { Versions = node.Versions with { UpgradeObstacle = "x" } }),
             ProblemKind.DatabaseUnavailable => Cluster(
@@ -349,6 +349,7 @@ public sealed class ClusterDiagnosisTests
             Term = 1,
             CommitIndex = 10_000,
             AppliedIndex = 10_000,
+            ReachedIndex = 10_000,
             FirstLogIndex = 1,
             LastLogIndex = 10_000,
             StalenessMs = 0,

@@ -11,7 +11,7 @@ public sealed class ClusterSamplesTests
     public void Writes_are_counted_once_and_reads_on_all_nodes()
     {
         Add(1, Node(0, 10, 100, 0), Node(1, 10, 100, 0), Node(2, 10, 0, 0));
-        Add(2, Node(0, 11, 150, 7), Node(1, 11, 150, 3), Node(2, 11, 140, 0) with { AppliedIndex = 9990 });
+        Add(2, Node(0, 11, 150, 7), Node(1, 11, 150, 3), Node(2, 11, 140, 0) with { ReachedIndex = 9990 });
 
         var last = _samples.After(1000).Should().ContainSingle().Subject;
 

@@ -31,7 +31,7 @@ export function commitIndexOf(cluster: ClusterStatus): number {
 /** The number of committed entries that a node has yet to apply, or null if it has never reported its status. */
 export function lagOf(member: Member, cluster: ClusterStatus): number | null {
   const status = member.status
-  return status === null ? null : Math.max(0, commitIndexOf(cluster) - (status.reached_index ?? status.applied_index))
+  return status === null ? null : Math.max(0, commitIndexOf(cluster) - status.reached_index)
 }
 
 /** The checks that have found a problem, without warnings. The node runs them; `distdb doctor` shows the same. */
