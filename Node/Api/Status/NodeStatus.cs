@@ -256,8 +256,7 @@ internal sealed record ClusterStatus(int Node, int Master, int? Leader, IReadOnl
     public IReadOnlyList<Diagnosis> Checks => ClusterDiagnosis.Of(this);
 
     /// <summary>The number of committed entries that a node has yet to apply.</summary>
-    internal long LagOf(NodeStatus node) =>
-        Math.Max(0, Nodes.Max(n => n.Status?.CommitIndex ?? 0) - node.ReachedIndex);
+    internal long LagOf(NodeStatus node) => Math.Max(0, Nodes.Max(n => n.Status?.CommitIndex ?? 0) - node.ReachedIndex);
 
     /// <inheritdoc cref="NodeStatus.For"/>
     internal ClusterStatus For(ClientAccess access) =>

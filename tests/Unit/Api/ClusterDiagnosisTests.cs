@@ -165,7 +165,12 @@ public sealed class ClusterDiagnosisTests
     public void Follower_that_is_seconds_behind_is_reported_instead_of_its_clock(long index)
     {
         var leader = Node(0, _good) with { Peers = [new(1, "http://n1", "node", "voter", true, 0, 20, null, LagS: 9)] };
-        var follower = Node(1, _good with { Time = _now.AddSeconds(-9) }) with { AppliedIndex = index, ReachedIndex = index, CommitIndex = index };
+        var follower = Node(1, _good with { Time = _now.AddSeconds(-9) }) with
+        {
+            AppliedIndex = index,
+            ReachedIndex = index,
+            CommitIndex = index,
+        };
 
         var problem = Cluster(leader, follower).Checks.Should().ContainSingle(c => !c.Ok).Subject;
 
