@@ -1074,6 +1074,11 @@ internal sealed class Simulation
             {
                 throw new FindingException($"The replicas of {database} differ.");
             }
+
+            if (!_cluster.Settings.BeginsPostponed)
+            {
+                IdAgeChecker.Check(database, copies[0], _cluster.Loop.Now);
+            }
         }
 
         var answer = await _cluster.Running.First().Verifications.VerifyAsync(repairs: false, Caller.Node, default);

@@ -1,0 +1,27 @@
+using DistDb.Node.Database.Files;
+using DistDb.Node.Engine;
+
+namespace DistDb.Tests.Simulator;
+
+/// <summary>
+/// Checks that ids age no faster than time passes. A client would notice that only when an id expires, which takes more writes than a run
+/// has.
+/// </summary>
+internal static class IdAgeChecker
+{
+    /// <summary>Each jump of the clocks may count as a minute, and a run has fewer jumps than this.</summary>
+    private const int JumpsMax = 20;
+
+    /// <param name="copy">A copy of a database of a cluster that has had lasting ids from its start.</param>
+    /// <param name="elapsed">The time of the run so far.</param>
+    public static void Check(string database, string copy, TimeSpan elapsed)
+    {
+        using var connection = PlainSqlite.Open(copy);
+        const string Query = $"SELECT ifnull(max(time_ms) - min(time_ms), 0) FROM {InternalSchema.Requests}";
+        var age = TimeSpan.FromMilliseconds(PlainSqlite.Read(connection, Query, row => row.GetInt64(0)).Single());
+        if (age > elapsed + TimeSpan.FromMilliseconds(JumpsMax * LogTime.LeadMaxMs))
+        {
+            throw new FindingException($"The oldest id of {database} has aged by {age} within {elapsed}.");
+        }
+    }
+}
