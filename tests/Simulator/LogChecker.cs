@@ -32,6 +32,7 @@ internal sealed class LogChecker(RandomCluster cluster)
             if (entry.ReadCommand() is WriteBatch batch)
             {
                 Check(entry, batch);
+                CheckRepairs(entry, batch, node.Topology.Membership.Voters.Count());
             }
         }
     }
@@ -99,6 +100,19 @@ internal sealed class LogChecker(RandomCluster cluster)
             }
 
             _timesMs[write.Database] = batch.TimeMs;
+        }
+    }
+
+    /// <summary>Only a majority of unmarked files decides. Clients cannot tell, because any node's value may win after an alarm.</summary>
+    private void CheckRepairs(Entry entry, WriteBatch batch, int voterCount)
+    {
+        foreach (var repair in batch.Writes.Select(logged => logged.Command.Operation).OfType<RepairOperation>())
+        {
+            var unmarkedMax = cluster.Machines.Count - repair.Replaced.Count - repair.ClearedMarks.Count;
+            if (repair is { Keeper: null, ConfirmsRejection: false } && unmarkedMax < Quorum.Size(voterCount))
+            {
+                cluster.Fail($"Entry {entry.Index} repairs {repair.Name}, although at most {unmarkedMax} unmarked files have agreed.");
+            }
         }
     }
 

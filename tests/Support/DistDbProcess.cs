@@ -6,7 +6,7 @@ using System.Text;
 namespace DistDb.Tests.Support;
 
 /// <summary>
-/// A process of the executable, with its output. Disposing kills it and its children; if the test process ends without disposing, it is killed as well.
+/// A process of the executable, with its output. It is killed with its children when it is disposed, or when the test process ends.
 /// </summary>
 internal sealed class DistDbProcess : IDisposable
 {
