@@ -14,7 +14,7 @@ mutate snapshot-skips-needed-entries 115 Repair/MemberHoldings.cs 'LogIndex.Max(
 mutate one-database-unready 8 Requests/Readiness/NodeReadiness.cs 'IsCatchingUp ||' '(BUG ? preference.HasMoreTrouble : IsCatchingUp) ||'
 mutate backup-needs-all 3 Backups/DatabaseBackups.cs 'Refusal(name ?? DatabaseName.Cluster)' \
   'Refusal(BUG ? name : name ?? DatabaseName.Cluster)'
-mutate marked-file-counts 0 Repair/Integrity/ComparisonTally.cs 'MarkOf(voter) is null' 'BUG || @'
+mutate marked-file-counts 12 Repair/Integrity/ComparisonTally.cs 'MarkOf(voter) is null' 'BUG || @'
 mutate alarm-allows-writes 10 Cluster/Authority.cs '?? CheckAlarm(database);' '?? (BUG ? null : CheckAlarm(database));'
 mutate mark-is-trouble 7 Cluster/Health/FileHealth.cs ': !CanRead ? 2' ': !(BUG ? CanServe : CanRead) ? 2'
 mutate template-not-confirmed 1 Backups/DatabaseBackups.cs 'failure ??= await sources' 'if (!BUG) @'
