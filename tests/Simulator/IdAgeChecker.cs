@@ -12,8 +12,7 @@ internal static class IdAgeChecker
     /// <summary>Each jump of the clocks may count as a minute, and a run has fewer jumps than this.</summary>
     private const int JumpsMax = 20;
 
-    /// <param name="copy">A copy of a database of a cluster that has had lasting ids from its start.</param>
-    /// <param name="elapsed">The time of the run so far.</param>
+    /// <summary>Checks the copy of a database after some time of a run. The cluster must have had lasting ids from its start.</summary>
     public static void Check(string database, string copy, TimeSpan elapsed)
     {
         using var connection = PlainSqlite.Open(copy);
