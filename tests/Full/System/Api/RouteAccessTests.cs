@@ -1,5 +1,4 @@
 using System.Net.Http.Headers;
-using System.Text;
 using System.Text.Json;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
@@ -442,17 +441,13 @@ public sealed class RouteAccessTests(GuardedCluster guarded) : IClassFixture<Gua
             .Should()
             .Contain(["initial", "read", "limited"]);
         list.Text.Should().NotContain("hash");
+        FileSearch.Containing(guarded.Cluster.Folder, "limited").Should().NotBeEmpty("the search finds the name of a token");
         var secrets = guarded.Clients.Select(c => c.Token).Append(guarded.Limited).OfType<string>().Distinct().ToList();
         foreach (var secret in secrets)
         {
             list.Text.Should().NotContain(secret);
             guarded.Cluster.Logs.Should().NotContain(secret);
-            // Skip the lock file: it is empty, and no other process can open it.
-            foreach (var file in guarded.Cluster.Files.Where(f => Path.GetFileName(f) != "node.lock"))
-            {
-                var bytes = await ReadSharedAsync(file);
-                bytes.AsSpan().IndexOf(Encoding.UTF8.GetBytes(secret)).Should().Be(-1, $"{file} must not hold a token");
-            }
+            FileSearch.Containing(guarded.Cluster.Folder, secret).Should().BeEmpty();
         }
     }
 
@@ -483,14 +478,6 @@ public sealed class RouteAccessTests(GuardedCluster guarded) : IClassFixture<Gua
         var answer = await SendAsync(guarded.Cluster[1], HttpMethod.Post, "/tokens", body, GuardedCluster.Admin);
         answer.Code.Should().Be("bad_request", answer.Text);
         answer.Detail.Should().Contain(named).And.Contain("Nothing was done");
-    }
-
-    private static async Task<byte[]> ReadSharedAsync(string path)
-    {
-        await using var file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
-        using var bytes = new MemoryStream();
-        await file.CopyToAsync(bytes);
-        return bytes.ToArray();
     }
 
     [Fact]

@@ -1,5 +1,4 @@
 using System.Security.Cryptography;
-using System.Text;
 using System.Text.Json;
 using DistDb.Node.Backups;
 using DistDb.Node.Backups.ObjectStorage;
@@ -497,26 +496,7 @@ public sealed class BackupHazardTests
         }
     }
 
-    private static List<string> FindSecret(string folder) =>
-        [
-            .. Directory
-                .GetFiles(folder, "*", SearchOption.AllDirectories)
-                .Where(file => Path.GetFileName(file) is not ("ballast" or "node.lock") && Contains(file, "TOP-SECRET")),
-        ];
-
-    private static bool Contains(string file, string text)
-    {
-        try
-        {
-            using var reader = new StreamReader(File.Open(file, FileMode.Open, FileAccess.Read, FileShare.ReadWrite), Encoding.Latin1);
-            return reader.ReadToEnd().Contains(text, StringComparison.Ordinal);
-        }
-        catch (Exception e) when (e is FileNotFoundException or DirectoryNotFoundException)
-        {
-            // The node has just deleted it.
-            return false;
-        }
-    }
+    private static List<string> FindSecret(string folder) => FileSearch.Containing(folder, "TOP-SECRET");
 
     private static Task SetClockAsync(string file, TimeSpan offset) => File.WriteAllTextAsync(file, $"{(long)offset.TotalMilliseconds}");
 

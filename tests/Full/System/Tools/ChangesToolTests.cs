@@ -106,10 +106,7 @@ public sealed class ChangesToolTests : IAsyncDisposable
         {
             await node.StopAsync();
             Directory.Delete(Path.Combine(node.Folder, "quarantine"), recursive: true);
-            var files = Directory
-                .GetFiles(node.Folder, "*", SearchOption.AllDirectories)
-                .Where(file => Path.GetFileName(file) != "ballast");
-            files.Where(file => File.ReadAllBytes(file).AsSpan().IndexOf("topsecret"u8) >= 0).Should().BeEmpty();
+            FileSearch.Containing(node.Folder, "topsecret").Should().BeEmpty();
         }
 
         async Task RestartAllAsync(params string[] options)
