@@ -24,7 +24,7 @@ internal sealed class LoadConnection(Uri node, CertificateTrust? trust = null) :
     public string ReadBody()
     {
         var body = new ArrayBufferWriter<byte>();
-        _ = IsComplete(_buffer.AsSpan(0, _filled), body);
+        _ = TryParse(_buffer.AsSpan(0, _filled), body);
         return Encoding.UTF8.GetString(body.WrittenSpan);
     }
 
@@ -77,7 +77,7 @@ internal sealed class LoadConnection(Uri node, CertificateTrust? trust = null) :
             }
 
             _filled += received;
-        } while (!IsComplete(_buffer.AsSpan(0, _filled), content: null));
+        } while (!TryParse(_buffer.AsSpan(0, _filled), content: null));
 
         // "HTTP/1.1 200 OK"
         return Utf8Parser.TryParse(_buffer.AsSpan(9, 3), out int status, out _)
@@ -92,7 +92,8 @@ internal sealed class LoadConnection(Uri node, CertificateTrust? trust = null) :
     }
 
     /// <param name="content">Receives the body without the sizes of its chunks.</param>
-    private static bool IsComplete(ReadOnlySpan<byte> answer, ArrayBufferWriter<byte>? content)
+    /// <returns>Whether the response is complete.</returns>
+    private static bool TryParse(ReadOnlySpan<byte> answer, ArrayBufferWriter<byte>? content)
     {
         var headEnd = answer.IndexOf("\r\n\r\n"u8);
         if (headEnd < 0)
@@ -109,10 +110,10 @@ internal sealed class LoadConnection(Uri node, CertificateTrust? trust = null) :
             return Utf8Parser.TryParse(head[(at + 18)..], out int length, out _) && body.Length >= length;
         }
 
-        return head.IndexOf("\r\nTransfer-Encoding: chunked"u8) < 0 || EndsWithLastChunk(body, content);
+        return head.IndexOf("\r\nTransfer-Encoding: chunked"u8) < 0 || TryParseChunks(body, content);
     }
 
-    private static bool EndsWithLastChunk(ReadOnlySpan<byte> body, ArrayBufferWriter<byte>? content)
+    private static bool TryParseChunks(ReadOnlySpan<byte> body, ArrayBufferWriter<byte>? content)
     {
         // Each chunk: its length in hexadecimal, CR LF, that many bytes, CR LF. The last one is empty.
         while (Utf8Parser.TryParse(body, out int length, out var digits, 'x'))

@@ -38,7 +38,7 @@ internal static class BackupFile
     {
         try
         {
-            bool isCompacted;
+            var isCompacted = false;
             using (var connection = PlainSqlite.Open(copy, extensions: extensions, acceptsUris: true))
             {
                 PlainSqlite.Run(connection, "PRAGMA journal_mode = DELETE");
@@ -50,8 +50,11 @@ internal static class BackupFile
                 DatabaseFile.DropInternals(connection, isBackup: true);
                 Store(connection, description);
                 PlainSqlite.Run(connection, "COMMIT");
-                isCompacted = compacts && CompactCopy.TryWrite(connection, path, hasChecksums: false, mayKeepPages: true, cancellation);
-                if (!compacts)
+                if (compacts)
+                {
+                    isCompacted = CompactCopy.TryWrite(connection, path, hasChecksums: false, mayKeepPages: true, cancellation);
+                }
+                else
                 {
                     CompactCopy.DropFreePages(connection);
                 }
