@@ -83,7 +83,11 @@ internal static class ChangesTool
                     return await new Follower(cluster, path, parsed.InvocationConfiguration).RunAsync(cancellation);
                 }
 
-                await cluster.SendAsync(node => cluster.Client.SendAsync(node, HttpMethod.Delete, path, cancellation), cancellation);
+                await cluster.SendAsync(
+                    node => cluster.Client.SendAsync(node, HttpMethod.Delete, path, cancellation),
+                    cancellation,
+                    mayWrite: true
+                );
                 parsed.InvocationConfiguration.Error.WriteLine($"distdb: purged the change feed of \"{parsed.GetValue(database)}\".");
                 return ExitCode.Success;
             }

@@ -12,7 +12,7 @@ namespace DistDb.Tools.Backup;
 /// <param name="options">The parameters of the request, other than the table.</param>
 internal sealed partial class CsvImport(ConnectionSettings settings, string database, string table, IEnumerable<(string, string)> options)
 {
-    private static readonly TimeSpan _retryTime = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _retryTimeMax = TimeSpan.FromSeconds(30);
 
     private readonly string _key = Guid.NewGuid().ToString("n");
 
@@ -59,10 +59,16 @@ internal sealed partial class CsvImport(ConnectionSettings settings, string data
         var parameters = options.Concat([("table", table), ("forward", "true"), ("timeout_ms", milliseconds)]);
         var query = QueryString.Create(parameters.Select(pair => KeyValuePair.Create(pair.Item1, (string?)pair.Item2)));
         var target = $"/import/{Uri.EscapeDataString(database)}{query}";
+        var retryTime = timeout < _retryTimeMax ? timeout : _retryTimeMax;
         try
         {
             var answer = await TransferProgress.ShowAsync(error, $"Importing {Path.GetFileName(path)}", progress =>
-                cluster.SendAsync(node => SendAsync(cluster.Client, node, target, file, progress, cancellation), cancellation, _retryTime)
+                cluster.SendAsync(
+                    node => SendAsync(cluster.Client, node, target, file, progress, cancellation),
+                    cancellation,
+                    retryTime,
+                    mayWrite: true
+                )
             );
             foreach (var warning in answer.Warnings)
             {
@@ -74,6 +80,14 @@ internal sealed partial class CsvImport(ConnectionSettings settings, string data
         catch (NodeFailure e) when (e.Code is ErrorCodes.BadRequest or ErrorCodes.Constraint or ErrorCodes.SqlError)
         {
             throw new ToolException($"{path}: {ForTools(e.Message)}");
+        }
+        catch (NodeFailure e) when (e is { Status: 0, MayHaveBeenExecuted: false })
+        {
+            // No node has answered, so the message does not name the state.
+            throw new ToolException(
+                $"Nothing was imported. {e.Message}",
+                e.UnreachableReason is null ? ExitCode.Failure : ExitCode.Unreachable
+            );
         }
     }
 

@@ -243,7 +243,8 @@ internal static class SendDummyTool
                         [.. targets.Skip(first), .. targets.Take(first)],
                         limit,
                         node => client.RunAsync(node, insert, cancellation),
-                        cancellation
+                        cancellation,
+                        mayWrite: true
                     );
                     Interlocked.Increment(ref _inserted);
                 }

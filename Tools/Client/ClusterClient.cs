@@ -49,23 +49,26 @@ internal sealed class ClusterClient : IDisposable
     /// <summary>Sends a request to one node after another, or to the master, as the provider does. It must be safe to repeat.</summary>
     /// <param name="nodes">At least one node, in the order in which they are tried.</param>
     /// <param name="retryTime">How long to go on after all have failed once.</param>
+    /// <param name="mayWrite">Whether a failure must say so if any attempt may have been executed.</param>
     /// <returns>The node for the next request, and the response.</returns>
     public async Task<(Uri Node, T Answer)> FailOverAsync<T>(
         Uri[] nodes,
         TimeSpan retryTime,
         Func<Uri, Task<T>> send,
-        CancellationToken cancellation
+        CancellationToken cancellation,
+        bool mayWrite = false
     )
     {
         var cluster = CreateProviderCluster(nodes, retryTime);
         try
         {
-            var answer = await cluster.SendAsync(new(Timeout.InfiniteTimeSpan), (node, _, _) => send(node), cancellation);
+            var request = new ServerRequest(Timeout.InfiniteTimeSpan) { MayWrite = mayWrite };
+            var answer = await cluster.SendAsync(request, (node, _, _) => send(node), cancellation);
             return (cluster.Current, answer);
         }
         catch (DistDbException e) when (e.Failure is { } failure)
         {
-            throw failure;
+            throw e.Outcome == DistDbOutcome.Unknown ? failure.WithUnknownOutcome(e.Message) : failure;
         }
     }
 

@@ -135,12 +135,18 @@ internal sealed class ClusterConnection : IDisposable
     /// node. Only for requests that are safe to repeat: reads, idempotent requests, and writes with an idempotency key.
     /// </summary>
     /// <param name="timeout">How long to retry if no node responds.</param>
+    /// <param name="mayWrite">Whether a failure must say so if any attempt may have been executed.</param>
     /// <exception cref="NodeFailure">The request failed on all nodes, or permanently.</exception>
-    public async Task<T> SendAsync<T>(Func<Uri, Task<T>> send, CancellationToken cancellation, TimeSpan timeout = default)
+    public async Task<T> SendAsync<T>(
+        Func<Uri, Task<T>> send,
+        CancellationToken cancellation,
+        TimeSpan timeout = default,
+        bool mayWrite = false
+    )
     {
         try
         {
-            var (node, answer) = await Client.FailOverAsync(NodesFromCurrent, timeout, send, cancellation);
+            var (node, answer) = await Client.FailOverAsync(NodesFromCurrent, timeout, send, cancellation, mayWrite);
             Responded(node);
             return answer;
         }
@@ -156,7 +162,7 @@ internal sealed class ClusterConnection : IDisposable
     /// <param name="body">An object to send as JSON; null for none.</param>
     /// <inheritdoc cref="SendAsync" path="/exception"/>
     public Task<T> RequestAsync<T>(HttpMethod method, string path, object? body, CancellationToken cancellation) =>
-        SendAsync(node => Client.SendAsync<T>(node, method, path, body, cancellation), cancellation);
+        SendAsync(node => Client.SendAsync<T>(node, method, path, body, cancellation), cancellation, mayWrite: method != HttpMethod.Get);
 
     /// <summary>Sends a request that only the master executes, and at most once: a repeated restore would overwrite newer writes.</summary>
     /// <param name="send">Sends it with <c>forward=true</c>, because the current address may lead to another node each time.</param>

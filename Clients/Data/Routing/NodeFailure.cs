@@ -47,6 +47,16 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
     /// <summary>Whether the request has timed out while it waited, not in a statement (<c>SQLITE_INTERRUPT</c>).</summary>
     public bool IsWaitOver => Code == ErrorCodes.Timeout && Error?.SqliteCode != 9 && TransactionState != "open";
 
+    /// <summary>This failure as that of a write, one of whose attempts may have been executed.</summary>
+    public NodeFailure WithUnknownOutcome(string explanation) =>
+        new(Server, Code, explanation, this)
+        {
+            MayHaveBeenExecuted = true,
+            Status = Status,
+            UnreachableReason = UnreachableReason,
+            Error = Error,
+        };
+
     public static NodeFailure Unreachable(Uri server, string reason, bool mayBeDone, Exception? inner = null) =>
         new(
             server,

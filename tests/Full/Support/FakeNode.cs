@@ -25,7 +25,11 @@ internal sealed record FakeRequest(string Command, string Query, IReadOnlyList<S
 /// <param name="Status">The HTTP status.</param>
 /// <param name="Code">The error code.</param>
 /// <param name="Apply">Whether to apply the write nevertheless, as if only its response were lost.</param>
-internal sealed record FakeProblem(int Status, string Code, bool Apply = false);
+internal sealed record FakeProblem(int Status, string Code, bool Apply = false)
+{
+    /// <summary>The address that <c>not_master</c> names.</summary>
+    public string? Master { get; init; }
+}
 
 /// <summary>
 /// Implements a node's HTTP API with an in-memory SQLite database and without a cluster. Tests control its data and responses.
@@ -76,6 +80,8 @@ internal sealed class FakeNode : IAsyncDisposable
             Results.Json(new([new("main", 0, ForeignKeys: true, null, [])], 1, null, 0, Id), ApiJsonContext.Default.DatabasesAnswer)
         );
         host.MapPost("/query", AnswerAsync);
+        // A fake node imports nothing, so a test must intercept this.
+        host.MapPost("/import/{database}", context => WriteProblemAsync(context, Intercept(new("import", "", [], null, 0))!));
         host.UseWebSockets();
         host.MapGet(Frame.Path, AcceptCallsAsync);
     }
@@ -384,8 +390,9 @@ internal sealed class FakeNode : IAsyncDisposable
     {
         context.Response.StatusCode = problem.Status;
         context.Response.ContentType = "application/problem+json";
+        var (status, code, master) = (problem.Status, problem.Code, problem.Master is null ? "null" : $"\"{problem.Master}\"");
         return context.Response.WriteAsync(
-            $$"""{"type":"u:x","title":"t","status":{{problem.Status}},"code":"{{problem.Code}}","detail":"detail of {{problem.Code}}."}"""
+            $$"""{"type":"u:x","title":"t","status":{{status}},"code":"{{code}}","detail":"detail of {{code}}.","master":{{master}}}"""
         );
     }
 }

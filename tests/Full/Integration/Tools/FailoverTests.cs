@@ -71,6 +71,32 @@ public sealed class FailoverTests
     }
 
     [Fact]
+    public async Task Import_that_may_have_been_executed_does_not_end_with_the_refusal_of_its_retry()
+    {
+        await using var cluster = await FakeCluster.StartAsync(2);
+        cluster.Nodes[1].Intercept = _ => new(504, "outcome_unknown");
+        cluster.Nodes[0].Intercept = _ => new(507, "disk_full");
+
+        var result = await ImportAsync(cluster);
+
+        result.ExitCode.Should().Be(ExitCode.Failure);
+        result.Error.Should().Contain("The outcome of the write is unknown").And.NotContain("detail of disk_full");
+    }
+
+    [Fact]
+    public async Task Import_that_needs_a_missing_master_says_that_nothing_was_imported()
+    {
+        await using var cluster = await FakeCluster.StartAsync(2);
+        cluster.Nodes[1].Intercept = _ => new(403, "not_master") { Master = cluster.Nodes[0].Address };
+        await cluster.Nodes[0].DisposeAsync();
+
+        var result = await ImportAsync(cluster, "--timeout", "1");
+
+        result.ExitCode.Should().Be(ExitCode.Failure);
+        result.Error.Should().Contain("Nothing was imported. Only the master may change the schema");
+    }
+
+    [Fact]
     public async Task Tools_that_have_reached_a_cluster_by_https_send_nothing_by_plain_http()
     {
         using var authority = new TestAuthority();
@@ -114,6 +140,20 @@ public sealed class FailoverTests
 
         result.ExitCode.Should().Be(ExitCode.WrongUsage);
         result.Error.Should().Contain("Use either --json or --csv.");
+    }
+
+    private static async Task<ToolResult> ImportAsync(FakeCluster cluster, params string[] options)
+    {
+        var path = Path.GetTempFileName();
+        try
+        {
+            await File.WriteAllTextAsync(path, "name\nAda\n");
+            return await cluster.RunAsync(["import", "main", path, "--table", "people", .. options]);
+        }
+        finally
+        {
+            File.Delete(path);
+        }
     }
 
     private static Task<ClusterConnection> OpenAsync(FakeNode node, TestAuthority? authority = null) =>
