@@ -148,7 +148,7 @@ test('shows the progress of a node that catches up, in log entries or in bytes o
   const progress = node.getByRole('progressbar', { name: 'Catching up' })
   await show(0, { arrived_bytes: 3 * 1024 * 1024, total_bytes: 12 * 1024 * 1024 })
   await expect(node).toContainText('receiving snapshot')
-  await expect(node).toContainText(/3(\.0)? MB of 12(\.0)? MB/)
+  await expect(node).toContainText('3 MiB of 12 MiB')
   await expect(progress).toHaveAttribute('aria-valuenow', '25')
   await show(400, null)
   await expect(node).toContainText('400 entries left')
