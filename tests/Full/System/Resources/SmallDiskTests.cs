@@ -158,7 +158,8 @@ public sealed class SmallDiskTests
         var restore = node.SendAsync(request);
         var transfers = new DirectoryInfo(Path.Combine(FolderOf(node), "transfers"));
         await Wait.UntilAsync("the upload has begun", () =>
-            restore.IsCompleted || transfers.EnumerateFiles("*", SearchOption.AllDirectories).Any(file => file is { Exists: true, Length: 0 })
+            restore.IsCompleted
+            || transfers.EnumerateFiles("*", SearchOption.AllDirectories).Any(file => file is { Exists: true, Length: 0 })
         );
         await RunAsync(tenant, "ROLLBACK");
 
