@@ -67,7 +67,7 @@ internal sealed partial class CsvImport(ConnectionSettings settings, string data
                     node => SendAsync(cluster.Client, node, target, file, progress, cancellation),
                     cancellation,
                     retryTime,
-                    mayWrite: true
+                    mayWrite: !options.Contains(("preview", "true"))
                 )
             );
             foreach (var warning in answer.Warnings)
