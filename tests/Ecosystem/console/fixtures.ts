@@ -13,21 +13,37 @@ declare const axe: typeof Axe
 interface TestFixtures {
   /** Unexpected messages in the browser's console: errors, warnings, and violations of the content security policy. */
   complaints: string[]
-}
-
-interface WorkerFixtures {
-  /** A cluster of three nodes, shared by a worker's tests. Each test must leave all nodes running. */
+  /** A cluster of three nodes, shared by the tests of a file. Each test must leave all nodes running. */
   cluster: Cluster
 }
 
+interface WorkerFixtures {
+  /** The cluster of the file that the worker is running. */
+  current: { file?: string; cluster?: Cluster }
+}
+
 export const test = base.extend<TestFixtures, WorkerFixtures>({
-  cluster: [
+  current: [
     async ({}, use) => {
-      const cluster = await Cluster.start()
-      await use(cluster)
-      await cluster.stop()
+      const current: WorkerFixtures['current'] = {}
+      await use(current)
+      await current.cluster?.stop()
     },
     { scope: 'worker', timeout: 120_000 },
+  ],
+  // Which files a worker runs depends on timing, so a file must not see the tables of an earlier one.
+  cluster: [
+    async ({ current }, use, { file }) => {
+      if (!current.cluster || current.file !== file) {
+        await current.cluster?.stop()
+        current.cluster = undefined
+        current.cluster = await Cluster.start()
+        current.file = file
+      }
+
+      await use(current.cluster)
+    },
+    { timeout: 120_000 },
   ],
   complaints: [
     async ({ page }, use) => {

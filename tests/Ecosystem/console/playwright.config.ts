@@ -2,7 +2,7 @@ import { defineConfig } from '@playwright/test'
 
 export default defineConfig({
   testDir: 'specs',
-  // Each worker has its own cluster and browser.
+  // Each worker has its own browser, and each file its own cluster.
   workers: 2,
   timeout: 60_000,
   expect: { timeout: 15_000 },
