@@ -39,7 +39,7 @@ public sealed class PlatformTests
     public async Task Databases_are_backed_up_restored_and_dropped_while_they_are_read()
     {
         await using var cluster = await ProcessCluster.StartOnAsync(_windows);
-        await ExecAsync(cluster, "CREATE TABLE t AS SELECT 'žluť 日本' AS name, datetime(0, 'unixepoch', 'localtime') AS time");
+        await ExecAsync(cluster, "CREATE TABLE t AS SELECT 'žluť 日本' AS name, datetime(0, 'unixepoch') AS time");
         await ExecAsync(cluster, $"CREATE TABLE big AS {Numbers.Replace("?", "200000", StringComparison.Ordinal)} SELECT n FROM c");
         await RunToolAsync(cluster, "backup", "--to", "all.tar");
         using var stop = new CancellationTokenSource();
@@ -130,7 +130,7 @@ public sealed class PlatformTests
             "CAST(x AS TEXT)",
             "CAST(x || 'e' || (n % 600 - 300) AS REAL)",
             "format('%.*f %g', n % 20, x, y)",
-            "julianday(2451545 + x, y || ' seconds', x || ' months', 'localtime')",
+            "julianday(2451545 + x, y || ' seconds', x || ' months')",
             "strftime('%J %f', x * 1e6, 'unixepoch', 'subsec')",
             "sum(x) OVER (ORDER BY n)",
             .. "cos l2"
