@@ -36,6 +36,7 @@ internal static class ActivityTool
         {
             await cluster.SendAsync(
                 node => cluster.Client.SendAsync(node, HttpMethod.Delete, "/activity/" + Uri.EscapeDataString(id), cancellation),
+                mayWrite: true,
                 cancellation
             );
             (settings.Json || settings.Csv ? TextWriter.Null : tool.Output).WriteLine($"Cancelled {id}.");

@@ -85,8 +85,8 @@ internal static class ChangesTool
 
                 await cluster.SendAsync(
                     node => cluster.Client.SendAsync(node, HttpMethod.Delete, path, cancellation),
-                    cancellation,
-                    mayWrite: true
+                    mayWrite: true,
+                    cancellation
                 );
                 parsed.InvocationConfiguration.Error.WriteLine($"distdb: purged the change feed of \"{parsed.GetValue(database)}\".");
                 return ExitCode.Success;
@@ -105,7 +105,7 @@ internal static class ChangesTool
         {
             while (true)
             {
-                await cluster.SendAsync(
+                await cluster.ReadAsync(
                     node => cluster.Client.FollowAsync(node, path, _lastId, TakeAsync, cancellation),
                     cancellation,
                     _hasFollowed ? _timeout : default

@@ -62,7 +62,7 @@ internal static class CompactTool
     /// <summary>The databases that accept writes.</summary>
     private static async Task<IEnumerable<string>> ListAsync(ClusterConnection cluster, CancellationToken cancellation)
     {
-        var all = await cluster.SendAsync(
+        var all = await cluster.ReadAsync(
             node => cluster.Client.GetDatabasesAsync(node, "*", hasDetails: true, DistDbConsistency.Leased, cancellation),
             cancellation
         );

@@ -65,7 +65,7 @@ internal static class VerifyTool
                 // That request must not go to another node if the chosen one fails.
                 var answer = parsed.GetValue(keep) is { } id
                     ? await VerifyAsync(await FindNodeAsync(cluster, id, cancellation))
-                    : await cluster.SendAsync(VerifyAsync, cancellation);
+                    : await cluster.SendAsync(VerifyAsync, mayWrite: parsed.GetValue(repair), cancellation);
                 var isKept = answer.Nodes.Any(n => n.Id == parsed.GetValue(keep) && n.Health == "healthy");
                 if (settings.Json)
                 {
@@ -123,7 +123,7 @@ internal static class VerifyTool
     }
 
     private static async Task<Uri> FindNodeAsync(ClusterConnection cluster, int id, CancellationToken cancellation) =>
-        (await cluster.SendAsync(node => cluster.Client.GetMembersAsync(node, cancellation), cancellation)).Members.FirstOrDefault(member =>
+        (await cluster.ReadAsync(node => cluster.Client.GetMembersAsync(node, cancellation), cancellation)).Members.FirstOrDefault(member =>
             member.Id == id
         )
             is { } found

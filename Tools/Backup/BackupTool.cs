@@ -150,7 +150,7 @@ internal static class BackupTool
         await RequireKeyAsync(cluster, download.Keys, allowsPlain, cancellation);
         try
         {
-            return await TransferProgress.ShowAsync(error, $"Backing up {database ?? "all databases"}", progress => cluster.SendAsync(
+            return await TransferProgress.ShowAsync(error, $"Backing up {database ?? "all databases"}", progress => cluster.ReadAsync(
                     node =>
                         cluster.Client.GetBackupAsync(
                             node,
@@ -193,7 +193,7 @@ internal static class BackupTool
         if (
             keys is null
             && !allowsPlain
-            && await cluster.SendAsync(node => cluster.Client.GetStatusAsync(node, cancellation), cancellation)
+            && await cluster.ReadAsync(node => cluster.Client.GetStatusAsync(node, cancellation), cancellation)
                 is { Machine.HasBackupKey: true }
         )
         {

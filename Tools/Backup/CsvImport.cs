@@ -9,8 +9,7 @@ using DistDb.Tools.Client;
 namespace DistDb.Tools.Backup;
 
 /// <summary>Sends a CSV file to a node, which imports it. It has an idempotency key, and is repeated if the node fails.</summary>
-/// <param name="options">The parameters of the request, other than the table.</param>
-internal sealed partial class CsvImport(ConnectionSettings settings, string database, string table, IEnumerable<(string, string)> options)
+internal sealed partial class CsvImport(ConnectionSettings settings, string database, string table, CsvImportOptions options)
 {
     private static readonly TimeSpan _retryTimeMax = TimeSpan.FromSeconds(30);
 
@@ -56,7 +55,12 @@ internal sealed partial class CsvImport(ConnectionSettings settings, string data
         using var folder = new TemporaryFolder();
         await using var file = File.OpenRead(await folder.KeepAsync(path, cancellation));
         var milliseconds = ((int)Math.Min(timeout.TotalMilliseconds, int.MaxValue)).ToString(CultureInfo.InvariantCulture);
-        var parameters = options.Concat([("table", table), ("forward", "true"), ("timeout_ms", milliseconds)]);
+        var parameters = options.Parameters.Concat([
+            ("table", table),
+            ("preview", options.IsPreview ? "true" : "false"),
+            ("forward", "true"),
+            ("timeout_ms", milliseconds),
+        ]);
         var query = QueryString.Create(parameters.Select(pair => KeyValuePair.Create(pair.Item1, (string?)pair.Item2)));
         var target = $"/import/{Uri.EscapeDataString(database)}{query}";
         var retryTime = timeout < _retryTimeMax ? timeout : _retryTimeMax;
@@ -65,9 +69,9 @@ internal sealed partial class CsvImport(ConnectionSettings settings, string data
             var answer = await TransferProgress.ShowAsync(error, $"Importing {Path.GetFileName(path)}", progress =>
                 cluster.SendAsync(
                     node => SendAsync(cluster.Client, node, target, file, progress, cancellation),
+                    mayWrite: !options.IsPreview,
                     cancellation,
-                    retryTime,
-                    mayWrite: !options.Contains(("preview", "true"))
+                    retryTime
                 )
             );
             foreach (var warning in answer.Warnings)

@@ -34,20 +34,25 @@ internal sealed class CsvOptionGroup
         }
     }
 
-    /// <summary>The parameters for the node.</summary>
-    public List<(string, string)> Read(ParseResult parsed) =>
-        [
-            .. from option in _values
-            from value in parsed.GetValue(option) ?? []
-            select option.Name switch
-            {
-                "--base64" => ("type", $"{value}=BLOB"),
-                "--text" => ("type", $"{value}=TEXT"),
-                _ => (option.Name[2..], value),
-            },
-            .. parsed.GetValue(_preview) ? [("preview", "true")] : ((string, string)[])[],
-        ];
+    public CsvImportOptions Read(ParseResult parsed) =>
+        new(
+            [
+                .. from option in _values
+                from value in parsed.GetValue(option) ?? []
+                select option.Name switch
+                {
+                    "--base64" => ("type", $"{value}=BLOB"),
+                    "--text" => ("type", $"{value}=TEXT"),
+                    _ => (option.Name[2..], value),
+                },
+            ],
+            parsed.GetValue(_preview)
+        );
 
     private static Option<string[]> Create(string name, string value, string description) =>
         new($"--{name}") { Description = $"For CSV: {description}", HelpName = value };
 }
+
+/// <param name="Parameters">The node's parameters that describe the file.</param>
+/// <param name="IsPreview">Whether the node only shows what it would import.</param>
+internal sealed record CsvImportOptions(List<(string Name, string Value)> Parameters, bool IsPreview);

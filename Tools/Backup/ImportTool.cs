@@ -77,7 +77,7 @@ internal static class ImportTool
                     return ExitCode.Success;
                 }
 
-                if (Path.GetExtension(path).ToUpperInvariant() is ".CSV" or ".TSV" || csv.Read(parsed).Count > 0)
+                if (Path.GetExtension(path).ToUpperInvariant() is ".CSV" or ".TSV" || csv.Read(parsed) is not ([], IsPreview: false))
                 {
                     throw new ToolException("The target table is missing; specify it with --table.", ExitCode.WrongUsage);
                 }

@@ -36,7 +36,7 @@ internal sealed class MoveSide : IDisposable
 
     /// <summary>Reads the state, with all steps that were acknowledged before this call.</summary>
     public Task<MoveAnswer> ReadAsync(CancellationToken cancellation) =>
-        _cluster.SendAsync(node => _cluster.Client.GetAsync<MoveAnswer>(node, Path, cancellation), cancellation, _settings.Timeout);
+        _cluster.ReadAsync(node => _cluster.Client.GetAsync<MoveAnswer>(node, Path, cancellation), cancellation, _settings.Timeout);
 
     /// <summary>Performs a step. It fails with <c>conflict</c> if the state does not allow it, also after its own first attempt.</summary>
     public Task<MoveStepAnswer> StepAsync(MoveRequest request, CancellationToken cancellation, Action? onAttempt = null) =>
@@ -46,6 +46,8 @@ internal sealed class MoveSide : IDisposable
                 onAttempt?.Invoke();
                 return _cluster.Client.SendAsync<MoveStepAnswer>(node, HttpMethod.Post, Path, request, cancellation);
             },
+            // After a failed step, the move reads the state and reports that, so the outcome does not stay unknown.
+            mayWrite: request.Step == MoveRequest.Forget,
             cancellation,
             _settings.Timeout
         );
@@ -66,7 +68,7 @@ internal sealed class MoveSide : IDisposable
     /// <summary>Writes the copy of the frozen database to a file.</summary>
     public Task DownloadAsync(Guid id, Stream file, Action<long, long?> onProgress, CancellationToken cancellation)
     {
-        return _cluster.SendAsync(
+        return _cluster.ReadAsync(
             node => _transfers.SendAsync(node, new(HttpMethod.Get, new Uri(node, $"{Path}/copy?id={id}")), TakeAsync, cancellation),
             cancellation,
             _settings.Timeout

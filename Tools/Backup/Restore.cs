@@ -153,7 +153,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
             var nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
             await using var connection = cluster.Connect(_main, settings.Timeout);
             await connection.QueryAsync("SELECT 1", cancellation);
-            var status = await cluster.SendAsync(node => cluster.Client.GetStatusAsync(node, cancellation), cancellation);
+            var status = await cluster.ReadAsync(node => cluster.Client.GetStatusAsync(node, cancellation), cancellation);
             own = status.Timeline?.ToTimeline();
             _end = own is null ? null : new(own.Id, Math.Max(connection.Cluster.Index, status.CommitIndex), nowMs);
         }

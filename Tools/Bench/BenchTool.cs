@@ -123,7 +123,7 @@ internal static class BenchTool
         CancellationToken cancellation
     )
     {
-        var status = await cluster.SendAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation);
+        var status = await cluster.ReadAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation);
         var nodes = NodesOf(cluster, status, plan.Through);
         return new(
             nodes,

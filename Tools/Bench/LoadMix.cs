@@ -156,7 +156,7 @@ internal sealed class LoadTable
                 Database = database,
                 Id = RandomNumberGenerator.GetHexString(24, lowercase: true),
             };
-            return cluster.SendAsync(node => cluster.Client.RunAsync(node, request, cancellation), cancellation, timeout);
+            return cluster.SendAsync(node => cluster.Client.RunAsync(node, request, cancellation), mayWrite: true, cancellation, timeout);
         }
     }
 
@@ -169,7 +169,7 @@ internal sealed class LoadTable
             Database = _ownsDatabase ? "main" : Database,
             Id = RandomNumberGenerator.GetHexString(24, lowercase: true),
         };
-        return cluster.SendAsync(node => cluster.Client.RunAsync(node, request, cancellation), cancellation, timeout);
+        return cluster.SendAsync(node => cluster.Client.RunAsync(node, request, cancellation), mayWrite: true, cancellation, timeout);
     }
 
     /// <summary>Builds a request for an operation on one or two rows.</summary>

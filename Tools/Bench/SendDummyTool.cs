@@ -70,7 +70,7 @@ internal static class SendDummyTool
                 var settings = options.Read(parsed);
                 using var connection = await ClusterConnection.OpenAsync(settings, cancellation);
                 var limit = TimeSpan.FromSeconds(parsed.GetValue(retryFor));
-                var cluster = await connection.SendAsync(node => connection.Client.GetClusterAsync(node, cancellation), cancellation);
+                var cluster = await connection.ReadAsync(node => connection.Client.GetClusterAsync(node, cancellation), cancellation);
                 var targets = Targets(connection, cluster, parsed.GetValue(to));
                 await CreateTableAsync(connection, cluster, settings.Timeout, limit, cancellation);
 
@@ -121,6 +121,21 @@ internal static class SendDummyTool
             );
     }
 
+    private static async Task<bool> HasTableAsync(ClusterConnection connection, TimeSpan timeout, CancellationToken cancellation)
+    {
+        await using var main = connection.Connect("main", timeout);
+        try
+        {
+            var found = await main.QueryAsync("SELECT 1 FROM sqlite_master WHERE type = 'table' AND name = 'users'", cancellation);
+            return found.Rows.Count > 0;
+        }
+        catch (DistDbException e) when (e.Code == ErrorCodes.NoQuorum)
+        {
+            // The node's advice, to accept old data, does not help a tool that writes.
+            throw new ToolException("Writes need a majority of the nodes. Nothing was inserted; check the nodes with \"distdb status\".");
+        }
+    }
+
     /// <summary>Creates the table if necessary. This requires the master; if the table exists, the master may be down.</summary>
     private static async Task CreateTableAsync(
         ClusterConnection connection,
@@ -131,9 +146,7 @@ internal static class SendDummyTool
     )
     {
         var client = connection.Client;
-        await using var main = connection.Connect("main", timeout);
-        var existing = await main.QueryAsync("SELECT 1 FROM sqlite_master WHERE type = 'table' AND name = 'users'", cancellation);
-        if (existing.Rows.Count > 0)
+        if (await HasTableAsync(connection, timeout, cancellation))
         {
             return;
         }
@@ -144,9 +157,9 @@ internal static class SendDummyTool
         var address = connection.AddressOf(master.Address);
         try
         {
-            await client.FailOverAsync([address], limit, node => client.RunAsync(node, create, cancellation), cancellation);
+            await client.FailOverAsync([address], limit, node => client.RunAsync(node, create, cancellation), mayWrite: true, cancellation);
         }
-        catch (NodeFailure e)
+        catch (NodeFailure e) when (!e.MayHaveBeenExecuted)
         {
             throw new ToolException(
                 $"The table users could not be created; this requires the master (node {master.Id}): "
@@ -243,8 +256,8 @@ internal static class SendDummyTool
                         [.. targets.Skip(first), .. targets.Take(first)],
                         limit,
                         node => client.RunAsync(node, insert, cancellation),
-                        cancellation,
-                        mayWrite: true
+                        mayWrite: true,
+                        cancellation
                     );
                     Interlocked.Increment(ref _inserted);
                 }

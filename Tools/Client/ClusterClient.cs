@@ -55,8 +55,8 @@ internal sealed class ClusterClient : IDisposable
         Uri[] nodes,
         TimeSpan retryTime,
         Func<Uri, Task<T>> send,
-        CancellationToken cancellation,
-        bool mayWrite = false
+        bool mayWrite,
+        CancellationToken cancellation
     )
     {
         var cluster = CreateProviderCluster(nodes, retryTime);

@@ -134,19 +134,14 @@ internal sealed class ClusterConnection : IDisposable
     /// Sends a request to the current node and, if it fails, to the others; requests that require the master go to the master reported by a
     /// node. Only for requests that are safe to repeat: reads, idempotent requests, and writes with an idempotency key.
     /// </summary>
-    /// <param name="timeout">How long to retry if no node responds.</param>
     /// <param name="mayWrite">Whether a failure must say so if any attempt may have been executed.</param>
+    /// <param name="timeout">How long to retry if no node responds.</param>
     /// <exception cref="NodeFailure">The request failed on all nodes, or permanently.</exception>
-    public async Task<T> SendAsync<T>(
-        Func<Uri, Task<T>> send,
-        CancellationToken cancellation,
-        TimeSpan timeout = default,
-        bool mayWrite = false
-    )
+    public async Task<T> SendAsync<T>(Func<Uri, Task<T>> send, bool mayWrite, CancellationToken cancellation, TimeSpan timeout = default)
     {
         try
         {
-            var (node, answer) = await Client.FailOverAsync(NodesFromCurrent, timeout, send, cancellation, mayWrite);
+            var (node, answer) = await Client.FailOverAsync(NodesFromCurrent, timeout, send, mayWrite, cancellation);
             Responded(node);
             return answer;
         }
@@ -158,11 +153,15 @@ internal sealed class ClusterConnection : IDisposable
         }
     }
 
+    /// <summary>Like <see cref="SendAsync"/>, for a request that changes nothing.</summary>
+    public Task<T> ReadAsync<T>(Func<Uri, Task<T>> send, CancellationToken cancellation, TimeSpan timeout = default) =>
+        SendAsync(send, mayWrite: false, cancellation, timeout);
+
     /// <summary>Sends an idempotent request to any node, and parses its response.</summary>
     /// <param name="body">An object to send as JSON; null for none.</param>
     /// <inheritdoc cref="SendAsync" path="/exception"/>
     public Task<T> RequestAsync<T>(HttpMethod method, string path, object? body, CancellationToken cancellation) =>
-        SendAsync(node => Client.SendAsync<T>(node, method, path, body, cancellation), cancellation, mayWrite: method != HttpMethod.Get);
+        SendAsync(node => Client.SendAsync<T>(node, method, path, body, cancellation), mayWrite: method != HttpMethod.Get, cancellation);
 
     /// <summary>Sends a request that only the master executes, and at most once: a repeated restore would overwrite newer writes.</summary>
     /// <param name="send">Sends it with <c>forward=true</c>, because the current address may lead to another node each time.</param>

@@ -269,6 +269,7 @@ internal sealed record ConnectionSettings(
                     [.. candidates],
                     TimeSpan.Zero,
                     n => client.IsInClusterAsync(n, cancellation),
+                    mayWrite: false,
                     cancellation
                 );
                 if (isFormed)

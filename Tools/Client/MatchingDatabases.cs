@@ -40,7 +40,7 @@ internal sealed class MatchingDatabases(ClusterConnection cluster, string patter
     /// <exception cref="NodeFailure">The request failed.</exception>
     public async Task<List<DatabaseAnswer>> ListAsync(CancellationToken cancellation)
     {
-        var catalog = await cluster.SendAsync(
+        var catalog = await cluster.ReadAsync(
             node => cluster.Client.GetCatalogAsync(node, _pattern, hasDetails: false, Consistency, cancellation),
             cancellation,
             _provider.RetryTimeMax

@@ -181,7 +181,7 @@ internal sealed class RunTool
             try
             {
                 using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
-                var status = await cluster.SendAsync(node => cluster.Client.GetStatusAsync(node, cancellation), cancellation);
+                var status = await cluster.ReadAsync(node => cluster.Client.GetStatusAsync(node, cancellation), cancellation);
                 await cluster.LearnAsync(cancellation);
                 if (status.ClusterId is not { } id || id == Guid.Empty)
                 {
@@ -202,7 +202,7 @@ internal sealed class RunTool
     /// <summary>The token often comes from a file <c>.env</c> that was meant for the operator's tools.</summary>
     private static async Task WarnOfAdminAsync(ClusterConnection cluster, TextWriter error, CancellationToken cancellation)
     {
-        var access = await cluster.SendAsync(node => cluster.Client.GetAsync<AccessAnswer>(node, "/access", cancellation), cancellation);
+        var access = await cluster.ReadAsync(node => cluster.Client.GetAsync<AccessAnswer>(node, "/access", cancellation), cancellation);
         if (access is { Token: { } name } && access.Role == TokenRoles.NameOf(TokenRole.Admin))
         {
             error.WriteLine(

@@ -173,7 +173,7 @@ internal sealed partial class ShellCommands
     private async Task ShowDatabasesAsync(string[] arguments, CancellationToken cancellation)
     {
         var cluster = _session.Cluster;
-        var answer = await _session.SendAsync(
+        var answer = await _session.ReadAsync(
             node => cluster.Client.GetDatabasesAsync(node, "*", hasDetails: true, _session.Consistency, cancellation),
             cancellation
         );
@@ -219,7 +219,7 @@ internal sealed partial class ShellCommands
     private async Task ShowNodesAsync(string[] arguments, CancellationToken cancellation)
     {
         var cluster = _session.Cluster;
-        var answer = await _session.SendAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation);
+        var answer = await _session.ReadAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation);
         await cluster.LearnAsync(cancellation);
         _session.Show(
             ["in_use", "id", "address", "role", "leader", "suffrage", "reachable"],
@@ -241,7 +241,7 @@ internal sealed partial class ShellCommands
     private async Task ChooseNodeAsync(string[] arguments, CancellationToken cancellation)
     {
         var cluster = _session.Cluster;
-        var answer = await _session.SendAsync(node => cluster.Client.GetMembersAsync(node, cancellation), cancellation);
+        var answer = await _session.ReadAsync(node => cluster.Client.GetMembersAsync(node, cancellation), cancellation);
         var chosen = answer.Members.FirstOrDefault(member => member.Id.ToString(CultureInfo.InvariantCulture) == arguments[0])
             ?? throw new ShellException(
                 $"There is no node {arguments[0]}; there are {string.Join(", ", answer.Members.Select(member => member.Id))}."
@@ -365,14 +365,20 @@ internal sealed partial class ShellCommands
         if (
             _session.Output is { Mode: OutputMode.Csv or OutputMode.Tabs or OutputMode.List, ColumnSeparator: not "," and var separator }
             && !arguments.Contains("--csv")
-            && !options.Exists(option => option.Item1 == "separator")
+            && !options.Parameters.Exists(option => option.Name == "separator")
         )
         {
-            options.Add(("separator", separator));
+            options.Parameters.Add(("separator", separator));
         }
 
         var import = new CsvImport(_session.Settings with { Urls = _session.Cluster.Nodes }, _session.Database, table, options);
         var answer = await import.RunAsync(path, _session.Errors, cancellation);
+        if (options.IsPreview)
+        {
+            _session.Output.WriteLine(CsvImport.Describe(answer));
+            return;
+        }
+
         _session.HasChangedSchema = true;
         _session.Note(CsvImport.Describe(answer));
     }
@@ -415,7 +421,7 @@ internal sealed partial class ShellCommands
 
     /// <summary>Parses the arguments of <c>.import</c>. sqlite3's <c>--csv</c> is accepted too.</summary>
     /// <exception cref="ShellException">They are not valid.</exception>
-    private static (string Path, string Table, List<(string, string)> Options) ParseImport(string[] words)
+    private static (string Path, string Table, CsvImportOptions Options) ParseImport(string[] words)
     {
         var (group, file, table) = (new CsvOptionGroup(), new Argument<string>("FILE"), new Argument<string>("TABLE"));
         var command = new Command(".import") { file, table, new Option<bool>("--csv") };

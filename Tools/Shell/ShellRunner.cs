@@ -206,7 +206,7 @@ internal sealed class ShellRunner
         }
         catch (NodeFailure e)
         {
-            Fail($"{e.Message} The other nodes cannot be reached either. If this was a write, it may still have been executed.");
+            Fail($"{e.Message} The other nodes cannot be reached either.");
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
         {

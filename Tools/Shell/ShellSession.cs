@@ -198,9 +198,9 @@ internal sealed class ShellSession : IAsyncDisposable
         printer.End();
     }
 
-    /// <summary>Sends a request that is no SQL to the current node, or to another if that fails.</summary>
-    public Task<T> SendAsync<T>(Func<Uri, Task<T>> send, CancellationToken cancellation) =>
-        Cluster.SendAsync(send, cancellation, RetryTime);
+    /// <summary>Sends a read that is not SQL to the current node, or to another if that fails.</summary>
+    public Task<T> ReadAsync<T>(Func<Uri, Task<T>> send, CancellationToken cancellation) =>
+        Cluster.ReadAsync(send, cancellation, RetryTime);
 
     /// <summary>Prints a message, but only at an interactive prompt.</summary>
     public void Note(string text)

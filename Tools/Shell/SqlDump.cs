@@ -47,7 +47,7 @@ internal sealed class SqlDump(ShellSession session, string[] patterns)
     /// <exception cref="ShellException">The dump failed; its output then lacks the COMMIT.</exception>
     public async Task RunAsync(CancellationToken cancellation)
     {
-        var databases = await session.SendAsync(
+        var databases = await session.ReadAsync(
             node => session.Cluster.Client.GetDatabasesAsync(node, session.Database, hasDetails: true, session.Consistency, cancellation),
             cancellation
         );

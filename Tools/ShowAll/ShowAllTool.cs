@@ -140,7 +140,7 @@ internal static class ShowAllTool
         CancellationToken cancellation
     )
     {
-        var cluster = await connection.SendAsync(node => connection.Client.GetClusterAsync(node, cancellation), cancellation);
+        var cluster = await connection.ReadAsync(node => connection.Client.GetClusterAsync(node, cancellation), cancellation);
         if (count is { } expected && cluster.Nodes.Count != expected)
         {
             throw new ToolException(

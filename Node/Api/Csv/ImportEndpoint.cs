@@ -237,6 +237,18 @@ internal sealed class ImportEndpoint(
             }
             : failure;
 
+    /// <summary>Replaces the advice for a failed read, to accept old data, because an import has no such option.</summary>
+    private static Failure ExplainRead(Failure failure) =>
+        failure.Code switch
+        {
+            FailureCode.NoQuorum => new(
+                failure.Code,
+                "An import needs a node that reaches a majority. Nothing was imported; check the nodes with GET /status."
+            ),
+            FailureCode.Timeout => new(failure.Code, "This node is busy or behind the others. Nothing was imported; use another node."),
+            _ => failure,
+        };
+
     private async Task<ImportTarget> ReadTargetAsync(DatabaseName database, string table, HttpContext context)
     {
         if (table.Length == 0 || table.Contains('\0'))
@@ -255,7 +267,7 @@ internal sealed class ImportEndpoint(
         var rows = read switch
         {
             QueryResult.Done done => done.Rows.Rows,
-            QueryResult.NotDone { Failure: var failure } => throw new RequestRejectedException(failure),
+            QueryResult.NotDone { Failure: var failure } => throw new RequestRejectedException(ExplainRead(failure)),
             _ => throw CsvFile.Refusal("The names and types of the table's columns are too long."),
         };
         return new(

@@ -46,7 +46,7 @@ public sealed class FailoverTests
         connection.Nodes.Should().HaveCount(3);
         await cluster.Nodes[1].DisposeAsync();
 
-        var status = await connection.SendAsync(node => connection.Client.GetStatusAsync(node, default), default);
+        var status = await connection.ReadAsync(node => connection.Client.GetStatusAsync(node, default), default);
 
         status.Id.Should().NotBe(1);
         connection.Current.Should().Be(movedTo).And.NotBe(new Uri(cluster.Nodes[1].Address));
@@ -67,7 +67,7 @@ public sealed class FailoverTests
         cluster.Nodes.Select(node => node.Requests.Count).Should().Equal(1, 2);
 
         Task<long> SendAsync() =>
-            connection.SendAsync(node => connection.Client.RunAsync(node, NodeRequest.Query("SELECT 1"), default), default);
+            connection.ReadAsync(node => connection.Client.RunAsync(node, NodeRequest.Query("SELECT 1"), default), default);
     }
 
     [Fact]
@@ -81,6 +81,36 @@ public sealed class FailoverTests
 
         result.ExitCode.Should().Be(ExitCode.Failure);
         result.Error.Should().Contain("The outcome of the write is unknown").And.NotContain("detail of disk_full");
+    }
+
+    [Fact]
+    public async Task Preview_of_an_import_never_has_an_unknown_outcome()
+    {
+        await using var cluster = await FakeCluster.StartAsync(2);
+        cluster.Nodes[1].Intercept = _ => new(504, "outcome_unknown");
+        cluster.Nodes[0].Intercept = _ => new(507, "disk_full");
+
+        var result = await ImportAsync(cluster, "--preview");
+
+        result.Error.Trim().Should().Be("distdb: detail of disk_full.");
+    }
+
+    [Theory]
+    [InlineData("send-dummy")]
+    [InlineData("bench")]
+    public async Task Table_that_may_have_been_created_is_not_reported_as_refused(string tool)
+    {
+        await using var cluster = await FakeCluster.StartAsync(1);
+        var attempts = 0;
+        cluster.Nodes[0].Intercept = request =>
+            request.Command != "exec" ? null
+            : ++attempts == 1 ? new(504, "outcome_unknown")
+            : new(507, "disk_full");
+
+        var result = await cluster.RunAsync(tool);
+
+        result.ExitCode.Should().Be(ExitCode.Failure);
+        result.Error.Should().Contain("The outcome of the write is unknown").And.NotContain("could not be created");
     }
 
     [Fact]
@@ -113,7 +143,7 @@ public sealed class FailoverTests
             .Should()
             .ThrowAsync<ToolException>()
             .WithMessage(refusal);
-        await connection.Awaiting(c => c.SendAsync(NeedMasterAsync, default)).Should().ThrowAsync<ToolException>().WithMessage(refusal);
+        await connection.Awaiting(c => c.ReadAsync(NeedMasterAsync, default)).Should().ThrowAsync<ToolException>().WithMessage(refusal);
         string[][] commands =
         [
             ["show-all"],

@@ -46,6 +46,25 @@ public sealed class DefaultConsistencyTests
     }
 
     [Fact]
+    public async Task Without_a_majority_tools_that_read_before_they_write_say_that_nothing_was_written()
+    {
+        await using var cluster = await ProcessCluster.StartAsync();
+        await cluster.ConvergeAsync();
+        cluster[0].Kill();
+        cluster[2].Kill();
+        await cluster.WaitUntilAsync("the lease has ended", async () => (await cluster[1].GetAsync("/databases")).Code == "no_quorum");
+
+        var results = await Task.WhenAll(
+            RunAsync(cluster, "printf 'a\\n1\\n' | distdb import main /dev/stdin --table t --timeout 1"),
+            RunAsync(cluster, "distdb send-dummy")
+        );
+
+        results[0].Output.Should().Contain("Nothing was imported");
+        results[1].Output.Should().Contain("Nothing was inserted");
+        results.Should().AllSatisfy(result => result.Output.Should().Contain("majority").And.NotContain("--consistency"));
+    }
+
+    [Fact]
     public async Task The_only_node_serves_default_reads_while_the_master_is_down()
     {
         await using var cluster = await ProcessCluster.StartAsync(nodeCount: 1);

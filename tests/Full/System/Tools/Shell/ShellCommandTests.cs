@@ -35,6 +35,17 @@ public sealed class ShellCommandTests(SharedNode shared) : IClassFixture<SharedN
         (await _folder.QueryAsync("SELECT column2 FROM bare WHERE column1 IS NULL")).Should().Be("a,1");
     }
 
+    [Fact]
+    public async Task A_script_prints_the_preview_of_an_import_and_changes_nothing()
+    {
+        _folder.Write("teas.csv", "name\nAssam\n");
+
+        var output = await _folder.ShellAsync(".import --preview teas.csv teas");
+
+        output.Should().Contain("Would import 1 rows").And.Contain("Assam");
+        (await _folder.QueryAsync("SELECT count(*) FROM sqlite_master WHERE name = 'teas'")).Should().Be("a,0");
+    }
+
     [Theory]
     [InlineData(".mode csv\nSELECT * FROM pets;\n.headers on\nSELECT * FROM pets;\n.header off\nSELECT 1.5;")]
     [InlineData(".mode csv\n.separator ;\n.headers on\nSELECT * FROM pets;\n.mode csv\nSELECT 1, 2;")]
