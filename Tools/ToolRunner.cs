@@ -17,7 +17,7 @@ internal static class ToolRunner
         ToolHelp.AddTo(root);
         var parsed = root.Parse(Normalize(root, arguments));
         var runsCommand = parsed.Action == parsed.CommandResult.Command.Action;
-        return parsed.Action is ParseErrorAction || (runsCommand && FindUnknownOption(parsed) is not null)
+        return parsed.Action is ParseErrorAction || (runsCommand && (FindUnknownOption(parsed) ?? FindMissingValue(parsed)) is not null)
             ? Task.FromResult(ExplainUsage(parsed, configuration))
             : parsed.InvokeAsync(configuration);
     }
@@ -76,6 +76,21 @@ internal static class ToolRunner
             }
         );
 
+    /// <summary>
+    /// Returns an error message if an option is followed by another option instead of its value, or null. The parser uses the second option
+    /// as the value, so <c>--null $EMPTY --preview</c> would import the file.
+    /// </summary>
+    public static string? FindMissingValue(ParseResult parsed)
+    {
+        string[] names = ["--help", .. parsed.CommandResult.Command.Options.SelectMany(option => option.Aliases.Append(option.Name))];
+        return (
+            from result in parsed.CommandResult.Children.OfType<OptionResult>()
+            from token in result.Tokens
+            where names.Contains(token.Value)
+            select $"{result.Option.Name} needs a value, but is followed by the option {token.Value}."
+        ).FirstOrDefault();
+    }
+
     /// <summary>Accepts forms that users know from other programs: <c>help [command]</c>, <c>token help</c> and <c>version</c>.</summary>
     private static string[] Normalize(Command root, IReadOnlyList<string> arguments)
     {
@@ -130,6 +145,10 @@ internal static class ToolRunner
                     ? $"distdb: Put {option} after the command, as in \"distdb {PathOf(parsed.CommandResult)}{option} ...\"."
                     : $"distdb: The option \"{option}\" is unknown.{Suggest(command, option)}"
             );
+        }
+        else if (FindMissingValue(parsed) is { } problem)
+        {
+            configuration.Error.WriteLine($"distdb: {problem}");
         }
         else
         {

@@ -46,8 +46,8 @@ internal sealed class MoveSide : IDisposable
                 onAttempt?.Invoke();
                 return _cluster.Client.SendAsync<MoveStepAnswer>(node, HttpMethod.Post, Path, request, cancellation);
             },
-            // After a failed step, the move reads the state and reports that, so the outcome does not stay unknown.
-            mayWrite: request.Step == MoveRequest.Forget,
+            // If one of these two fails, the move finds out what has happened, and reports that instead.
+            mayWrite: request.Step is not (MoveRequest.Freeze or MoveRequest.Commit),
             cancellation,
             _settings.Timeout
         );

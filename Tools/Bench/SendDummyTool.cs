@@ -129,10 +129,12 @@ internal static class SendDummyTool
             var found = await main.QueryAsync("SELECT 1 FROM sqlite_master WHERE type = 'table' AND name = 'users'", cancellation);
             return found.Rows.Count > 0;
         }
-        catch (DistDbException e) when (e.Code == ErrorCodes.NoQuorum)
+        catch (DistDbException e) when (e.Code is ErrorCodes.NoQuorum or ErrorCodes.Timeout)
         {
             // The node's advice, to accept old data, does not help a tool that writes.
-            throw new ToolException("Writes need a majority of the nodes. Nothing was inserted; check the nodes with \"distdb status\".");
+            throw new ToolException(
+                "The node has no majority, or is behind the others. Nothing was inserted; check the nodes with \"distdb status\"."
+            );
         }
     }
 

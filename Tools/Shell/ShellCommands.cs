@@ -350,12 +350,12 @@ internal sealed partial class ShellCommands
             throw new ShellException("An import cannot run within a transaction; COMMIT or ROLLBACK first.");
         }
 
-        if (_session.IsQueryOnly)
+        var (path, table, options) = ParseImport(arguments);
+        if (_session.IsQueryOnly && !options.IsPreview)
         {
             throw new ShellException("Nothing was imported, because PRAGMA query_only is on.");
         }
 
-        var (path, table, options) = ParseImport(arguments);
         if (!File.Exists(path))
         {
             throw new ShellException($"There is no file {path}.");
@@ -430,8 +430,8 @@ internal sealed partial class ShellCommands
         // Advice quotes a value as in --separator=';'.
         var unquoted = words.Select(word => word.Split("='", 2) is [['-', ..] name, [.. var value, '\'']] ? $"{name}={value}" : word);
         var parsed = command.Parse([.. unquoted], new() { ResponseFileTokenReplacer = null });
-        return parsed.Errors is [var error, ..]
-            ? throw new ShellException($"{error.Message} Usage: .import [OPTIONS] FILE TABLE")
+        return (parsed.Errors is [var error, ..] ? error.Message : ToolRunner.FindMissingValue(parsed)) is { } problem
+            ? throw new ShellException($"{problem} Usage: .import [OPTIONS] FILE TABLE")
             : (parsed.GetRequiredValue(file), parsed.GetRequiredValue(table), group.Read(parsed));
     }
 }

@@ -172,6 +172,21 @@ public sealed class FailoverTests
         result.Error.Should().Contain("Use either --json or --csv.");
     }
 
+    [Theory]
+    [InlineData("import main a.csv --table t", "--null", "--preview")]
+    [InlineData("import main a.csv", "--table", "--help")]
+    [InlineData("restore shop --from a.db", "--source", "--replace")]
+    [InlineData("shell -c .tables", "--database", "-c")]
+    public async Task An_option_is_never_the_value_of_another(string command, string option, string next)
+    {
+        await using var cluster = await FakeCluster.StartAsync(1);
+
+        var result = await cluster.RunAsync([.. command.Split(' '), option, next]);
+
+        result.ExitCode.Should().Be(ExitCode.WrongUsage);
+        result.Error.Should().Contain($"{option} needs a value, but is followed by the option {next}.");
+    }
+
     private static async Task<ToolResult> ImportAsync(FakeCluster cluster, params string[] options)
     {
         var path = Path.GetTempFileName();

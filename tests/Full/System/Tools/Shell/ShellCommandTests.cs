@@ -40,7 +40,8 @@ public sealed class ShellCommandTests(SharedNode shared) : IClassFixture<SharedN
     {
         _folder.Write("teas.csv", "name\nAssam\n");
 
-        var output = await _folder.ShellAsync(".import --preview teas.csv teas");
+        var output = await _folder.ShellAsync("PRAGMA query_only = 1;\n.import --preview teas.csv teas");
+        await _folder.ShellAsync(".import teas.csv teas --null --preview", exitCode: 1);
 
         output.Should().Contain("Would import 1 rows").And.Contain("Assam");
         (await _folder.QueryAsync("SELECT count(*) FROM sqlite_master WHERE name = 'teas'")).Should().Be("a,0");
