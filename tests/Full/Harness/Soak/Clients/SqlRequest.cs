@@ -29,7 +29,7 @@ internal sealed record SqlRequest(bool IsRead, params IReadOnlyList<(string Quer
 
     /// <summary>Creates the body of the request.</summary>
     /// <param name="id">The idempotency key of a write, or null.</param>
-    /// <param name="isStrong">Whether a read is linearizable. Most of those are leased, and are judged like the strong ones.</param>
+    /// <param name="isStrong">Whether a read is linearizable instead of local. Most linearizable reads are leased.</param>
     public byte[] Body(string? id, bool isStrong) =>
         Statements.Count == 1
             ? JsonSerializer.SerializeToUtf8Bytes(
@@ -39,7 +39,9 @@ internal sealed record SqlRequest(bool IsRead, params IReadOnlyList<(string Quer
                     database = Database,
                     query = Statements[0].Query,
                     @params = Statements[0].Params,
-                    consistency = isStrong ? (Random.Shared.Next(4) == 0 ? "strong" : "leased") : null,
+                    consistency = isStrong ? (Random.Shared.Next(4) == 0 ? "strong" : "leased")
+                    : IsRead ? "local"
+                    : null,
                     timeout_ms = (long?)Timeout?.TotalMilliseconds,
                     id,
                     offline = IsOffline ? (bool?)true : null,
