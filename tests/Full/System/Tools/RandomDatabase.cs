@@ -93,7 +93,10 @@ internal sealed class RandomDatabase
             (", id INTEGER PRIMARY KEY AUTOINCREMENT", []),
             ($", PRIMARY KEY ({columns[0]} DESC)", ["WITHOUT ROWID"])
         );
-        var generated = Any("", "", $", computed TEXT AS (typeof({columns[0]})) {Any("STORED", "VIRTUAL")}");
+
+        // Whether a numeric column stores these two numbers as integers depends on the version of SQLite, and on the literal.
+        var type = $"iif({columns[0]} IN (0, {long.MinValue}), 'number', typeof({columns[0]}))";
+        var generated = Any("", "", $", computed TEXT AS ({type}) {Any("STORED", "VIRTUAL")}");
         var suffix = string.Join(", ", isStrict ? [.. options, "STRICT"] : options);
         Run($"CREATE TABLE {table} ({string.Join(", ", definitions)}{generated}{key}) {suffix}");
 

@@ -360,6 +360,7 @@ public sealed class RoundTripTests(SharedNode shared) : IClassFixture<SharedNode
     private async Task ShouldSurviveCsvAsync(string original, string source)
     {
         using var file = PlainSqlite.Open(original);
+        file.CreateFunction("is_utf8", (byte[]? bytes) => Utf8.IsValid(bytes));
         var (target, csv) = (NewDatabase(), PathOf("rows.csv"));
         await RunAsync("shell", "-c", $"CREATE DATABASE {target} WITH foreign_keys = off");
         const string Tables = """
@@ -379,7 +380,8 @@ public sealed class RoundTripTests(SharedNode shared) : IClassFixture<SharedNode
             var options = warnings.SelectMany(one =>
                 ((string[])["=BLOB", "=TEXT"]).Where(one.Value.Contains).Select(type => $"--type={one.Key}{type}")
             );
-            var lost = warnings.Where(one => one.Value.Contains(".dump")).Select(one => one.Key).ToList();
+            options = export.Error.Contains("--empty-rows true") ? options.Append("--empty-rows=true") : options;
+            var lost = warnings.Where(one => one.Value.Contains(".dump") || HasInvalidText(table, one.Key)).Select(one => one.Key).ToList();
 
             await RunAsync("shell", "--database", target, "-c", definition);
             var import = await TryRunAsync(["import", target, csv, $"--table={table}", .. options]);
@@ -401,6 +403,16 @@ public sealed class RoundTripTests(SharedNode shared) : IClassFixture<SharedNode
         }
 
         await RunAsync("shell", "-c", $"DROP DATABASE {target}");
+
+        // Every query returns such a text as a blob (docs/sql.md), so an export cannot tell the two apart.
+        bool HasInvalidText(string table, string column) =>
+            PlainSqlite
+                .Texts(
+                    file,
+                    $"SELECT 'found' FROM (SELECT {SqlName.Quote(column)} AS v FROM {SqlName.Quote(table)}) "
+                        + "WHERE typeof(v) = 'text' AND NOT is_utf8(CAST(v AS BLOB))"
+                )
+                .Count > 0;
     }
 
     /// <summary>The sqlite3 program loses some data, such as text after a NUL, so its own dump may fail to load.</summary>
