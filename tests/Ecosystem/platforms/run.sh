@@ -111,7 +111,7 @@ case ${1:-} in
   --filter) NATIVE_DISTDB=$WINDOWS_DISTDB run_tests "FullyQualifiedName~DistDb.Tests.System&($2)" ;;
   *)
     prepare_arm
-    run_tests 'FullyQualifiedName~PlatformTests|FullyQualifiedName~Cluster.SqlFeatureTests'
+    run_tests 'FullyQualifiedName~PlatformTests|FullyQualifiedName~SQL_features_work_in_a_cluster'
     ;;
 esac
 [[ ${1:-} == --filter ]] || test_embedded_sample

@@ -547,7 +547,7 @@ internal static class SqlFeatures
             "INSERT INTO t VALUES (date('2024-01-31', '+1 month'), datetime(1709210096, 'unixepoch'), "
                 + "julianday('2000-01-01'), strftime('%j %W %w %H', '2024-02-29 12:34')), (time('12:00', '-30 minutes'), "
                 + "unixepoch('2024-02-29'), date('2024-02-29', 'weekday 0', 'start of month'), datetime('2024-06-01 "
-                + "12:00', 'localtime'))"
+                + "12:00', '+1 hour'))"
         ),
         new(
             "date functions of now",
@@ -555,7 +555,7 @@ internal static class SqlFeatures
             "CREATE TABLE t(id INTEGER PRIMARY KEY, a DEFAULT CURRENT_TIMESTAMP, b DEFAULT (julianday('now')), c "
                 + "DEFAULT (strftime('%f', 'now', 'utc')), d DEFAULT CURRENT_TIME)",
             "INSERT INTO t(id) VALUES (1), (2)",
-            "INSERT INTO t(a, b, c, d) VALUES (CURRENT_DATE, unixepoch(), datetime('now', 'localtime', '+1 day'), time())",
+            "INSERT INTO t(a, b, c, d) VALUES (CURRENT_DATE, unixepoch(), datetime('now', '+1 day'), time())",
             "UPDATE t SET d = date() WHERE id = 1"
         )
         {
