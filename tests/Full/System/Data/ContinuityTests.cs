@@ -116,24 +116,15 @@ public sealed class ContinuityTests(ITestOutputHelper output)
         await connection.ExecuteAsync("INSERT INTO t VALUES (1)", transaction: transaction);
 
         leader.Kill();
-        await transaction.CommitAsync();
 
-        // Only the leader counts.
+        // Only the leader counts, when it answers the request for the lock. A commit does not wait for that answer, so it comes last.
         await cluster.WaitUntilAsync("the metrics count both", async () =>
         {
-            var metrics = "";
-            foreach (var node in others)
-            {
-                await using var other = new DistDbConnection($"Servers={node.Address}");
-                await other.OpenAsync();
-                await using var empty = await other.BeginTransactionAsync();
-                await other.ExecuteAsync("DELETE FROM t WHERE 0", transaction: empty);
-                metrics += (await node.GetAsync("/metrics")).Text;
-            }
-
+            var metrics = string.Concat((await Task.WhenAll(others.Select(node => node.GetAsync("/metrics")))).Select(page => page.Text));
             return metrics.Contains("distdb_transaction_resumptions_total{outcome=\"resumed\"} 1")
                 && Regex.IsMatch(metrics, "distdb_transaction_delegated_locks_total [1-9]");
         });
+        await transaction.CommitAsync();
     }
 
     private static async Task<ProcessCluster> StartAsync()
