@@ -49,9 +49,13 @@ internal sealed class TenantOperator(ProcessCluster cluster, Tenant hostile, Act
 
         var files = Directory.CreateDirectory(Path.Combine(cluster.Folder, "migrations")).FullName;
         await File.WriteAllTextAsync(Path.Combine(files, $"{++_round}.sql"), "CREATE TABLE IF NOT EXISTS migrated (a)");
-        await RunAsync(["migrate", files, "--databases", $"{name},second", "--keep-going", "--json", "--timeout", "20"], result =>
-            result.Output.Contains("\"second\",\"state\":\"migrated\"", StringComparison.Ordinal)
-        );
+        if (_round == 1)
+        {
+            // The tenants have created tables without migrations.
+            await MigrateAsync("recorded", "--baseline", "0");
+        }
+
+        await MigrateAsync("migrated");
 
         await RunAsync(["token", "revoke", name]);
         var created = await RunAsync(["token", "create", name, "--role", "schema", "--database", name, "--json"]);
@@ -59,6 +63,11 @@ internal sealed class TenantOperator(ProcessCluster cluster, Tenant hostile, Act
         {
             Hostile = Hostile with { Token = JsonElement.Parse(created.Output).GetProperty("token").GetString()! };
         }
+
+        Task MigrateAsync(string state, params string[] options) =>
+            RunAsync(["migrate", files, "--databases", $"{name},second", "--keep-going", "--json", "--timeout", "20", .. options], result =>
+                result.Output.Contains($"\"second\",\"state\":\"{state}\"", StringComparison.Ordinal)
+            );
     }
 
     private async Task<ToolResult> RunAsync(string[] arguments, Func<ToolResult, bool>? hasSucceeded = null)
