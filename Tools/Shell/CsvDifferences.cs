@@ -67,10 +67,14 @@ internal sealed class CsvDifferences(DistDbDataReader reader)
         private bool _hasText;
         private bool _hasNumber;
 
+        /// <summary>Whether a text is empty, or has spaces around it. An import trims dates, and reads a blank one as NULL.</summary>
+        private bool _hasPaddedText;
+
         public void Add(SqlValueKind kind, ReadOnlySpan<char> field)
         {
             _hasBlob |= kind == SqlValueKind.Blob;
             _hasText |= kind == SqlValueKind.Text;
+            _hasPaddedText |= kind == SqlValueKind.Text && (field.IsEmpty || field.Trim().Length < field.Length);
             _hasNumber |= kind is SqlValueKind.Integer or SqlValueKind.Real;
             if (!_hasBlob && !_values.IsSettled)
             {
@@ -95,7 +99,7 @@ internal sealed class CsvDifferences(DistDbDataReader reader)
         {
             CsvTarget target = new(name, type, IsExact: isExact);
             var kind = FindKind(target);
-            var keepsText = kind is CsvKind.Text or CsvKind.Other || (kind == CsvKind.Date && !_values.HasLocalDate);
+            var keepsText = kind is CsvKind.Text or CsvKind.Other || (kind == CsvKind.Date && !_values.HasLocalDate && !_hasPaddedText);
             var problem =
                 (_hasBlob && (_hasText || _hasNumber))
                 || (_hasNumber && (kind is CsvKind.Blob or CsvKind.Text || (_hasText && target.Kind == CsvKind.Unknown)))

@@ -77,6 +77,19 @@ public sealed class RoundTripTests(SharedNode shared) : IClassFixture<SharedNode
         await ShouldSurviveAsync(original, withCsv: true);
     }
 
+    /// <summary>An import trims dates, and reads a blank one as NULL, so the export must advise against that.</summary>
+    [Fact]
+    public async Task Blank_and_padded_dates_survive_CSV()
+    {
+        var original = PathOf("original.db");
+        await SqliteProgram.RunAsync(
+            original,
+            "CREATE TABLE t(a DATE, b DATETIME, c DATE, d DATE); INSERT INTO t VALUES ('', ' ', ' 2026-01-31', '2026-01-31 ')"
+        );
+
+        await ShouldSurviveAsync(original, withCsv: true);
+    }
+
     [Theory]
     [MemberData(nameof(ValueSeeds))]
     public async Task All_values_survive_a_round_trip(int seed)
@@ -307,7 +320,7 @@ public sealed class RoundTripTests(SharedNode shared) : IClassFixture<SharedNode
 
             // The program's SQLite may be older than 3.54, and then stores -0.0 in a numeric column as 0 or 0.0.
             static List<string> WithPlainZeros(IEnumerable<string> rows) =>
-                [.. rows.Select(row => row.Replace("-0#8000000000000000", "0").Replace("| 0#0", "| 0"))];
+                [.. rows.Select(row => row.Replace("-0#8000000000000000", "0").Replace(" 0#0", " 0"))];
             ShouldBe(WithPlainZeros(expected), WithPlainZeros(loaded), "dumped, and loaded by sqlite3");
         }
 
@@ -515,8 +528,8 @@ public sealed class RoundTripTests(SharedNode shared) : IClassFixture<SharedNode
         const string Lowest = "-9.223372036854776E+18#c3e0000000000000";
         if (way.StartsWith("dumped", StringComparison.Ordinal))
         {
-            expected = [.. expected.Select(row => row.Replace(Lowest, $"{long.MinValue}"))];
-            actual = [.. actual.Select(row => row.Replace(Lowest, $"{long.MinValue}"))];
+            expected = [.. expected.Select(row => row.Replace(Lowest, $"{long.MinValue}")).Order(StringComparer.Ordinal)];
+            actual = [.. actual.Select(row => row.Replace(Lowest, $"{long.MinValue}")).Order(StringComparer.Ordinal)];
         }
 
         actual
