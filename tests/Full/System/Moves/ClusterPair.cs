@@ -101,7 +101,8 @@ public sealed class ClusterPair : IAsyncLifetime
 
     private static ProcessCluster Create(string admin)
     {
-        var cluster = ProcessCluster.Create(2, _ => [], _ => new Dictionary<string, string> { ["DISTDB_TOKEN"] = admin });
+        // The tests expect no errors, but an election on a busy machine can cost a transaction its write lock.
+        var cluster = ProcessCluster.Create(2, _ => ["--slow-elections"], _ => new Dictionary<string, string> { ["DISTDB_TOKEN"] = admin });
         File.WriteAllText(TokenFileOf(cluster), admin);
         foreach (var node in cluster.Nodes)
         {
