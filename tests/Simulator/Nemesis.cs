@@ -15,6 +15,9 @@ internal sealed class Nemesis
     /// <summary>A slow sync or message that has begun takes its time, and a node tries a full disk again only after a pause.</summary>
     private static readonly TimeSpan _aftereffectsMax = TimeSpan.FromSeconds(3);
 
+    /// <summary>How long a leader repeats its heartbeats while it waits for its log, so that one slow sync causes no election.</summary>
+    private static readonly TimeSpan _repeatedHeartbeatsMax = TimeSpan.FromSeconds(1);
+
     private readonly RandomCluster _cluster;
     private readonly List<(string Name, Func<SimulatedMachine, Task> Cause)> _faults;
     private readonly Dictionary<int, IDisposable> _losses = [];
@@ -173,12 +176,13 @@ internal sealed class Nemesis
 
     /// <summary>
     /// How much longer the faults that were healed may have an effect, plus the delay of links that are still slow: the others cannot
-    /// notice that a leader has failed until its last heartbeat has arrived.
+    /// notice that a leader has failed until its last heartbeat has arrived. A leader whose disk hangs sends that one later.
     /// </summary>
     public TimeSpan FindAftereffects() =>
         _lingering.Values.Append(_cluster.Loop.Now).Max()!.Value
         - _cluster.Loop.Now
-        + _cluster.Network.LatencyMax.Values.DefaultIfEmpty().Max();
+        + _cluster.Network.LatencyMax.Values.DefaultIfEmpty().Max()
+        + (_cluster.Members.Any(HasHangingLeader) ? _repeatedHeartbeatsMax : TimeSpan.Zero);
 
     /// <summary>Cuts the links between a machine and others, until it is healed.</summary>
     public void Block(SimulatedMachine machine, IEnumerable<SimulatedMachine> others, bool isOutgoing, bool isIncoming)
@@ -196,6 +200,9 @@ internal sealed class Nemesis
         _cluster.Count($"fault: {fault}");
         _cluster.Timeline.Add("fault", $"{fault}, node {victim.Id}");
     }
+
+    private static bool HasHangingLeader(SimulatedMachine machine) =>
+        machine.Disk.Hangs && machine.Node?.Replica.Cluster.Raft.Leadership.IsLeader == true;
 
     private static void Freeze(SimulatedMachine machine) => machine.Clock.IsFrozen = machine.Node is not null;
 
