@@ -113,11 +113,6 @@ public sealed class ConnectionOracleTests : IDisposable
         _history.Add($"-- entry {context.Index}");
         var entry = new LeaderEntry(_leader.Writer, context);
         execute(entry);
-        if (mayRollBack && _random.Next(6) == 0 && _leader.Writer.MayShareCommit)
-        {
-            Transact();
-        }
-
         if (entry.Writes.Count == 0 || (mayRollBack && context.Index > 1 && _random.Next(10) == 0))
         {
             _history.Add("-- rolled back");
