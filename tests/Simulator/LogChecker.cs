@@ -67,6 +67,7 @@ internal sealed class LogChecker(RandomCluster cluster)
         if (batch.Writes is [{ Command.Operation: ResetTimeOperation }])
         {
             _timesMs.Clear();
+            cluster.TimeResetCount++;
         }
 
         foreach (var write in batch.Writes.Select(logged => logged.Command).Where(write => write.Id != default))

@@ -137,6 +137,9 @@ internal sealed class RandomCluster : SimulatedCluster
     /// <summary>The number of lock holders that are waiting for another node. They extend <see cref="HeldUntil"/>.</summary>
     public int WaitingHolderCount { get; set; }
 
+    /// <summary>How often an operator has reset the log's time, which is accepted only if that time is ahead of the clocks.</summary>
+    public int TimeResetCount { get; set; }
+
     /// <summary>Waits for a random time.</summary>
     public Task PauseAsync(double secondsMax) => Loop.DelayAsync(Loop.Draw(TimeSpan.FromSeconds(secondsMax)));
 

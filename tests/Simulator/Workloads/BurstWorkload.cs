@@ -67,7 +67,7 @@ internal sealed class BurstWorkload(RandomCluster cluster, string database) : Wo
 
     public override async Task CheckAsync()
     {
-        var sql = "SELECT position, number, seen_sum, time FROM links ORDER BY position";
+        var sql = "SELECT position, number, seen_sum, unixepoch(time, 'subsec') FROM links ORDER BY position";
         var rows = (await Cluster.QueryUntilDoneAsync(database, sql)).Rows.Rows;
         List<State> states = [default];
         foreach (var (i, row) in rows.Index())
@@ -76,10 +76,10 @@ internal sealed class BurstWorkload(RandomCluster cluster, string database) : Wo
                 row[0].Integer == i && (row[2] == SqlValue.Null || row[2].Integer == states[^1].Sum),
                 $"The transaction {row[1]} was committed on other data than it has seen."
             );
-            Require(i == 0 || string.CompareOrdinal(rows[i - 1][3].Text, row[3].Text) <= 0, $"The time goes back at transaction {row[1]}.");
             states.Add(new(i + 1, states[^1].Sum + row[1].Integer));
         }
 
+        RequireTimeOrder([.. rows.Select(row => (row[1].Integer, row[3].Real))]);
         var numbers = rows.Select(row => row[1].Integer).ToHashSet();
         _seen.ForEach(read => Require(states.Contains(read.State), $"{read.Reader} has seen {read.State}, which was never committed."));
         _appended.ForEach(append => RequireCount(append.Outcome, numbers.Contains(append.Number) ? 1 : 0, $"transaction {append.Number}"));

@@ -35,7 +35,7 @@ internal sealed class TakeOverWorkload(RandomCluster cluster, string database) :
     {
         var rows = (await Cluster.QueryUntilDoneAsync(database, "SELECT number, seen, value, time FROM taken ORDER BY rowid")).Rows.Rows;
         Require(rows.Index().All(row => row.Item[1].Integer == row.Index), "A client has resumed its transaction on other data.");
-        Require(rows.Zip(rows.Skip(1)).All(pair => pair.First[3].Real <= pair.Second[3].Real), "The time goes back in the chain.");
+        RequireTimeOrder([.. rows.Select(row => (row[0].Integer, row[3].Real))]);
         var found = rows.ToLookup(row => row[0].Integer, row => row[2].Integer);
         foreach (var (number, value, outcome) in _transactions)
         {

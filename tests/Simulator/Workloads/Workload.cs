@@ -64,6 +64,13 @@ internal abstract class Workload(RandomCluster cluster)
             $"The write of {write} was answered as {outcome}, but is there {count} times."
         );
 
+    /// <summary>Requires that the times of transactions, in the order of their commits, go back at most once for each reset.</summary>
+    protected void RequireTimeOrder(List<(long Number, double Time)> commits)
+    {
+        long[] earlier = [.. commits.Skip(1).Where((commit, i) => commit.Time < commits[i].Time).Select(commit => commit.Number)];
+        Require(earlier.Length <= Cluster.TimeResetCount, $"The time goes back at the transactions {string.Join(", ", earlier)}.");
+    }
+
     /// <summary>Runs a client that repeats a step, with random pauses of up to some seconds.</summary>
     protected async Task RepeatAsync(Func<Task> step, double pauseSecondsMax, CancellationToken stop)
     {
