@@ -241,6 +241,8 @@ public sealed class AttackTests(ApiCluster api)
     [InlineData("")]
     public async Task Database_names_cannot_access_other_files(string name)
     {
+        // The shared cluster may still be deleting the databases and abandoned copies of other tests.
+        await using var cluster = await ProcessCluster.StartAsync(0);
         foreach (
             var body in (string[])
                 [
@@ -251,10 +253,10 @@ public sealed class AttackTests(ApiCluster api)
                 ]
         )
         {
-            var before = api.Cluster.Files.Where(f => f.EndsWith(".db", StringComparison.Ordinal)).ToList();
-            var answer = await Node.PostAsync(body);
+            var before = cluster.Files.Where(f => f.EndsWith(".db", StringComparison.Ordinal)).ToList();
+            var answer = await cluster.Master.PostAsync(body);
             answer.Code.Should().BeOneOf(["bad_request", "no_such_database"], $"{body}: {answer.Text}");
-            api.Cluster.Files.Where(f => f.EndsWith(".db", StringComparison.Ordinal)).Should().BeEquivalentTo(before);
+            cluster.Files.Where(f => f.EndsWith(".db", StringComparison.Ordinal)).Should().BeEquivalentTo(before);
         }
     }
 
@@ -351,6 +353,7 @@ public sealed class AttackTests(ApiCluster api)
             .OnlyContain(f => (f.UnixFileMode & ~(UnixFileMode.UserRead | UnixFileMode.UserWrite)) == 0);
         folder
             .EnumerateDirectories("*", SearchOption.AllDirectories)
+            .Where(f => f.Exists)
             .Append(folder)
             .Should()
             .OnlyContain(f => f.UnixFileMode == (UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute));
