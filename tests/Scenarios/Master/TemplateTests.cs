@@ -1,6 +1,7 @@
 using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Engine;
+using DistDb.Node.Transport;
 
 namespace DistDb.Tests.Scenarios.Master;
 
@@ -79,6 +80,8 @@ public sealed class TemplateTests
         await using var cluster = await StartAsync();
         await DoAsync(cluster, "CREATE TABLE filler AS SELECT zeroblob(8000000)");
 
+        // Otherwise the copy could be complete before the crash.
+        cluster.Network.Drop(letter => letter is { From: 1, Message: ForwardedWrite { Command.Operation: LoadDatabaseOperation } });
         _ = CopyAsync(cluster, 1, "copy");
         await cluster.UntilAsync(() => StagedFiles(cluster).Length > 0, "the copy is being replicated");
         await cluster.CrashAsync(1);
