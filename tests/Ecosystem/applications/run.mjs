@@ -121,7 +121,7 @@ if (application.seed) {
 }
 
 // The control shows that the application and this script work. It is no test of SQLite's locks between processes, so it has one client
-// and one instance. With two instances of Umbraco on one file, a request once hung.
+// and one instance.
 assert.deepEqual(await run('file', 1, {}), [], 'No request fails on a file.');
 
 // Over HTTP, the file is not imported, and each schema statement needs the master.

@@ -1,7 +1,9 @@
 // Umbraco installs itself, and each item is a page that is saved and published.
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Umbraco.Cms.Core.Models;
 using Umbraco.Cms.Core.Services;
 using Umbraco.Cms.Core.Strings;
+using Umbraco.Cms.Infrastructure.BackgroundJobs;
 using static Umbraco.Cms.Core.Constants.Security;
 
 var builder = WebApplication.CreateBuilder(args);
@@ -19,6 +21,17 @@ builder.Configuration.AddInMemoryCollection(
     }
 );
 builder.CreateUmbracoBuilder().AddBackOffice().AddWebsite().AddComposers().Build();
+
+// On a file, Umbraco can hang if one of its background jobs commits during a request. The request has read in a deferred transaction, so
+// SQLite refuses its first write, which Umbraco then repeats in the same transaction for minutes. On a cluster, the jobs run.
+if (Environment.GetEnvironmentVariable("APP_SERVERS") is null)
+{
+    builder.Services.RemoveAll<IRecurringBackgroundJob>();
+    builder.Services.Remove(
+        builder.Services.Single(service => service.ImplementationType == typeof(DistributedBackgroundJobHostedService))
+    );
+}
+
 var app = builder.Build();
 await app.BootUmbracoAsync();
 
