@@ -97,7 +97,12 @@ internal sealed record CommandJob(string Name, string Description, string DistDb
             Statement("update", "`UPDATE` of all rows", "UPDATE items SET quantity = quantity + 1", trial =>
                 trial.ExpectAsync(Dataset.Checksum, trial.Data.ChecksumOf(trial.RowCount) + trial.RowCount)
             ),
-            Statement("rollback", "the same, rolled back", "BEGIN; UPDATE items SET quantity = quantity + 1; ROLLBACK", HasAllRowsAsync),
+            Statement(
+                "rollback",
+                "`UPDATE` of all rows, rolled back",
+                "BEGIN; UPDATE items SET quantity = quantity + 1; ROLLBACK",
+                HasAllRowsAsync
+            ),
             Statement("delete", "`DELETE` of all rows", "DELETE FROM items", trial => trial.ExpectRowsAsync(0)),
             Statement("index", "`CREATE INDEX`", "CREATE INDEX by_note ON items (note)", HasAllRowsAsync),
             Statement("copy-table", "`CREATE TABLE AS SELECT`", $"CREATE TABLE copied AS {Select}", trial =>
