@@ -73,8 +73,9 @@ when_idle=(nice -n 19 env UseSharedCompilation=false MSBUILDDISABLENODEREUSE=1 D
 # Containers have only a tiny /dev/shm, with the option "noexec".
 ! findmnt -t tmpfs -O nonoexec /dev/shm >/dev/null || when_idle+=(TMPDIR=/dev/shm)
 
-# A suite that hangs must not keep the others from running.
+# A suite that hangs must not keep the others from running. On two cores, the idle lanes get little time until all others have ended.
 time_limit=150m
+idle_time_limit=10h
 
 is_unchanged() { [[ $(git rev-parse HEAD) == "$commit" && -z $(git status --porcelain) ]]; }
 
@@ -94,11 +95,11 @@ is_any_due() {
 }
 
 run_suite() { # name
-  local start=$SECONDS status=0 result priority=() arguments
-  [[ ${lanes[$1]} != idle-* ]] || priority=("${when_idle[@]}")
+  local start=$SECONDS status=0 result priority=() limit=$time_limit arguments
+  [[ ${lanes[$1]} != idle-* ]] || { priority=("${when_idle[@]}"); limit=$idle_time_limit; }
   read -ra arguments <<<"${commands[$1]}"
   echo "==> ${commands[$1]}"
-  timeout --kill-after 1m "$time_limit" "${priority[@]}" tests/run.sh "${arguments[@]}" >>"$results/$1.log" 2>&1 </dev/null {lock}>&- &
+  timeout --kill-after 1m "$limit" "${priority[@]}" tests/run.sh "${arguments[@]}" >>"$results/$1.log" 2>&1 </dev/null {lock}>&- &
   wait $! || status=$?
   # "timeout" leads a process group. Whatever a suite has left running in it would disturb the next one.
   kill -KILL -- -$! 2>/dev/null || true
