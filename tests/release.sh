@@ -30,6 +30,8 @@ suite alone soak "soak 6 --seed $seed"
 suite alone tenants "fuzz tenants --seconds 300 --seed $seed"
 suite alone fuzz "fuzz 30000 --seed $seed"
 suite alone overload
+suite alone console
+suite alone todo
 suite alone docker
 suite alone kubernetes
 # It calls dpkg, which fails if another suite is installing its packages.
@@ -53,8 +55,6 @@ suite second orms
 suite second vectors
 suite second openapi
 suite second s3
-suite second console
-suite second todo
 
 # The simulators use virtual time, so their two lanes run from the start, whenever the other suites leave a processor idle. The seeds of
 # "coverage" are new ones too, so it adds to the search. Raft's seeds from 1,000,000 on also write log files, and are much slower.
