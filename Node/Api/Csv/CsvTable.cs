@@ -55,7 +55,7 @@ internal sealed partial class CsvTable
             }
         }
 
-        if (total.Line > 0 && RowCount > 2 && values.Any(one => one.HasNumber))
+        if (total.Line > 0 && RowCount > 1 && values.Any(one => one.HasNumber))
         {
             throw CsvFile.Refusal(
                 $"Line {total.Line} looks like a row of totals, which would be counted twice.",

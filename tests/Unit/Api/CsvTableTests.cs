@@ -39,6 +39,8 @@ public sealed class CsvTableTests : IDisposable
     [InlineData("a,b\n1,2\n,\n", "empty-rows", "a INTEGER, b INTEGER: 1, 2; NULL, NULL")]
     [InlineData("a;b\n1.200;9,50\n", "", "a INTEGER, b REAL: 1200, 9.5")]
     [InlineData("a,b\n1,x\nn/a,n/a\n", "null=n/a", "a INTEGER, b TEXT: 1, 'x'; NULL, NULL")]
+    [InlineData("item,n\nTotal,1\n", "", "item TEXT, n INTEGER: 'Total', 1")]
+    [InlineData("item,n\ntea,1\nTotal,1\n", "type=item=TEXT", "item TEXT, n INTEGER: 'tea', 1; 'Total', 1")]
     [InlineData("a,b\n1,2\n", "type=A=VARCHAR(9)", "a VARCHAR(9), b INTEGER: '1', 2")]
     public void Options_and_other_columns_settle_the_meaning(string csv, string options, string table) =>
         Import(csv, options).Should().Be(table);
@@ -134,6 +136,7 @@ public sealed class CsvTableTests : IDisposable
     [InlineData("Shop,Bonn\nname,n\nAnn,1\n", "line 2 looks like one")]
     [InlineData("1,Ann\n2,Bob\n", "contains the value \"1\"*`header=false`")]
     [InlineData("Sales\nMarch\n\nname,n\nAnn,1\nBob,2\n", "`skip=3`")]
+    [InlineData("item,n\ntea,1\nTotal,1\n", "Line 3 looks like a row of totals")]
     [InlineData("item,n\ntea,1\ncake,2\nTotal,3\n", "Line 4 looks like a row of totals")]
     [InlineData("id,item,n\n1,tea,1\n2,cake,2\n,Total,3\n", "Line 4 looks like a row of totals")]
     [InlineData("a,A\n1,2\n", "the name \"a\" twice")]
