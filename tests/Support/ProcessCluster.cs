@@ -313,6 +313,21 @@ internal sealed class ProcessCluster : IAsyncDisposable
         async Task<long> TermAsync() => (await (await FindLeaderAsync()).StatusAsync())!.Value.GetProperty("term").GetInt64();
     }
 
+    /// <summary>
+    /// Removes a member. The cluster refuses that while the member's last report is a few seconds old, and until a new leader has heard
+    /// from the voters that would remain. A busy machine causes both.
+    /// </summary>
+    public async Task RemoveAsync(ProcessNode through, int id)
+    {
+        Answer answer = null!;
+        await Wait.UntilAsync(
+            $"the cluster agrees to remove node {id}",
+            async () => (answer = await through.DeleteAsync($"/cluster/members/{id}")).Code != "conflict",
+            () => $"{answer?.Text}\n{Logs}"
+        );
+        answer.Status.Should().Be(200, answer.Text);
+    }
+
     /// <summary>Waits until every running node reports these members, such as <c>0 1 (2)</c>, with learners in parentheses.</summary>
     public Task WaitForMembersAsync(string members) => WaitUntilAsync($"the members are {members}", async () =>
         {

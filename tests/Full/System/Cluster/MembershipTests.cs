@@ -37,7 +37,7 @@ public sealed class MembershipTests(ITestOutputHelper output)
             var leader = await cluster.FindLeaderAsync();
             var victim = cluster.Nodes.Last(n => n != leader && n != cluster.Master);
             var survivor = cluster.Nodes.First(n => n != victim);
-            await RemoveAsync(cluster, survivor, victim.Id);
+            await cluster.RemoveAsync(survivor, victim.Id);
             (await victim.WaitForExitAsync()).Should().Be(1);
             await Wait.ForAsync(() => victim.Log.Should().Contain("was removed from this cluster"));
             (await survivor.DeleteAsync($"/cluster/members/{victim.Id}")).Status.Should().Be(200, "clients may repeat the request");
@@ -56,7 +56,7 @@ public sealed class MembershipTests(ITestOutputHelper output)
     [Fact]
     public Task Node_confirms_its_own_removal() => RunAsync([], async cluster =>
         {
-            await RemoveAsync(cluster, cluster[2], 2);
+            await cluster.RemoveAsync(cluster[2], 2);
 
             (await cluster[2].WaitForExitAsync()).Should().Be(1);
             await cluster.WaitForMembersAsync("0 1");
@@ -113,8 +113,7 @@ public sealed class MembershipTests(ITestOutputHelper output)
             var leader = await cluster.FindLeaderAsync();
             var candidate = cluster.Nodes.First(n => n != leader);
             (await candidate.PostAsync("/cluster/promote", $$"""{"id": {{candidate.Id}}}""")).Status.Should().Be(200);
-            var answer = await candidate.DeleteAsync($"/cluster/members/{leader.Id}");
-            answer.Status.Should().Be(200, answer.Text);
+            await cluster.RemoveAsync(candidate, leader.Id);
             (await leader.WaitForExitAsync()).Should().Be(1);
             (await candidate.ExecAsync("CREATE TABLE t (a)")).Status.Should().Be(200);
         });
@@ -277,16 +276,6 @@ public sealed class MembershipTests(ITestOutputHelper output)
         });
 
     private static string Base(ProcessNode node) => node.Address.GetLeftPart(UriPartial.Authority);
-
-    /// <summary>A new leader refuses to remove a voter until it has heard from those that would remain.</summary>
-    private static async Task RemoveAsync(ProcessCluster cluster, ProcessNode through, int id)
-    {
-        Answer answer = null!;
-        await cluster.WaitUntilAsync("the leader reaches the other nodes", async () =>
-            (answer = await through.DeleteAsync($"/cluster/members/{id}")).Code != "conflict"
-        );
-        answer.Status.Should().Be(200, answer.Text);
-    }
 
     private async Task RunAsync(string[] options, Func<ProcessCluster, Task> test)
     {

@@ -81,7 +81,7 @@ public sealed class BusyDatabaseTests : IDisposable
             == "timeout"
         );
 
-        (await cluster.Master.DeleteAsync("/cluster/members/2")).IsOk.Should().BeTrue();
+        await cluster.RemoveAsync(cluster.Master, 2);
 
         (await cluster[2].WaitForExitAsync()).Should().Be(1);
         cluster[2].Log.Should().Contain("was removed from this cluster");
