@@ -211,7 +211,7 @@ internal static partial class NodeProcess
         {
             throw new SettingsException(
                 $"Node {node.Id} is a voter of its cluster, so it cannot start as a read replica. Nothing was changed. Start it as "
-                    + $"before; or remove it (distdb members remove {node.Id}), then start it with an empty data directory."
+                    + $"before; or remove it (distdb members remove {node.Id}), then start it once with --rebuild and --join."
             );
         }
     }

@@ -170,8 +170,8 @@ internal static partial class StartupBanner
 
         if (topology.AwaitedNodes is [_, ..] awaited)
         {
-            yield return $"not members {string.Join(", ", awaited)}, although <n> is {location.NodeCount}; they join when you start them "
-                + "with empty data directories, and have no copy of the data until then";
+            yield return $"not members {string.Join(", ", awaited)}, although <n> is {location.NodeCount}; they join when you start them, "
+                + "and have no copy of the data until then";
         }
 
         if (location.Seeds.Count == 0 && members.Except(location.Nodes).ToList() is [_, ..] others)

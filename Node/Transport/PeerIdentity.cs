@@ -135,8 +135,8 @@ internal sealed record PeerIdentity
             return $"node {other.Node} belongs to another cluster ({other.ClusterId}; this node's cluster is {self.ClusterId}); "
                 + (self, other) switch
                 {
-                    ({ IsJoining: true }, _) => "to join that cluster, start this node with an empty data directory",
-                    (_, { IsJoining: true }) => $"to join this cluster, start node {other.Node} with an empty data directory",
+                    ({ IsJoining: true }, _) => "to join that cluster, start this node once with --rebuild",
+                    (_, { IsJoining: true }) => $"to join this cluster, start node {other.Node} once with --rebuild",
                     _ => "check the peers' addresses and data directories",
                 };
         }

@@ -289,8 +289,8 @@ internal static class ClusterDiagnosis
                 ProblemKind.NodesNotJoined,
                 $"The cluster was formed with a smaller <n>, and these nodes have not joined: {string.Join(", ", ids)}. They have no copy "
                     + "of the data.",
-                "Start them with empty data directories, or restart the other nodes with the earlier <n>. If the missing nodes are "
-                    + "already running, they have probably formed another cluster; start each of them once with --rebuild."
+                "Start them, or restart the other nodes with the earlier <n>. If the missing nodes are already running, "
+                    + "they have probably formed another cluster; start each of them once with --rebuild."
             );
         }
     }

@@ -94,9 +94,7 @@ internal static class MembershipPolicy
         switch (change)
         {
             case JoinChange join when current.Removed.TryGetValue(join.Node, out var removed) && removed == join.LogId:
-                return Refuse(
-                    $"Node {join.Node} was removed from this cluster. To add it again, start it with an empty data directory and --join."
-                );
+                return Refuse($"Node {join.Node} was removed from this cluster. To add it again, start it once with --rebuild and --join.");
             case JoinChange join when member is null:
                 return (current.With(new(join.Node, IsVoter: false, join.LogId, join.Address)), null);
             case JoinChange join

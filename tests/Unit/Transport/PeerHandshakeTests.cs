@@ -158,14 +158,7 @@ public sealed class PeerHandshakeTests
             "cluster" => (_one with { ClusterId = Guid.NewGuid() }, "another cluster"),
             "size" => (_one with { ClusterSize = 5 }, "cluster of 5"),
             "sqlite" => (_one with { Sqlite = "3.35.5", SqliteLibraries = ["3.35.5"] }, "SQLite library"),
-            "joining another cluster" => (
-                _one with
-                {
-                    ClusterId = Guid.NewGuid(),
-                    IsJoining = true,
-                },
-                "start node 1 with an empty data directory"
-            ),
+            "joining another cluster" => (_one with { ClusterId = Guid.NewGuid(), IsJoining = true }, "start node 1 once with --rebuild"),
             "same node" => (_zero with { ClusterId = id, LogId = 18 }, "each node needs a unique id"),
             _ => (_zero with { ClusterId = id }, "this node (0) itself"),
         };

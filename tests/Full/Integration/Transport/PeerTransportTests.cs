@@ -239,9 +239,7 @@ public sealed class PeerTransportTests : IAsyncDisposable
         newcomer.ClusterId = Guid.NewGuid();
         newcomer.SetPeers([]);
         await newcomer.RunAsync();
-        await Wait.UntilAsync("the reason is reported", () =>
-            newcomer.Log.Any(l => l.Contains("start this node with an empty data directory"))
-        );
+        await Wait.UntilAsync("the reason is reported", () => newcomer.Log.Any(l => l.Contains("start this node once with --rebuild")));
         zero.Transport.NonMembers.Should().BeEmpty();
     }
 

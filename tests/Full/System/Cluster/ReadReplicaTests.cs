@@ -69,7 +69,7 @@ public sealed class ReadReplicaTests
     }
 
     [Fact]
-    public async Task Read_replica_becomes_a_voter_without_the_option_but_not_the_reverse()
+    public async Task Read_replica_becomes_a_voter_without_the_option_but_the_reverse_needs_a_removal()
     {
         await using var cluster = await ProcessCluster.StartAsync(nodeCount: 0);
         var replica = cluster.Add(1, Join, cluster.Master.Address.AbsoluteUri);
@@ -82,7 +82,18 @@ public sealed class ReadReplicaTests
 
         replica.Start(ReadReplica);
         (await replica.WaitForExitAsync()).Should().Be(2);
-        replica.Current().Should().Contain("Node 1 is a voter of its cluster").And.Contain("distdb members remove 1");
+        replica
+            .Current()
+            .Should()
+            .Contain("Node 1 is a voter of its cluster")
+            .And.Contain("distdb members remove 1")
+            .And.Contain("--rebuild");
+
+        await cluster.RestartAsync(replica);
+        await cluster.RemoveAsync(cluster.Master, 1);
+        await replica.WaitForExitAsync();
+        replica.Start(ReadReplica, "--rebuild");
+        await cluster.WaitForMembersAsync("0 (1)");
     }
 
     private static Task<Answer> CountAsync(ProcessNode node, string field) =>
