@@ -41,7 +41,7 @@ run_isolated() { # function unshare-options...
     group=/sys/fs/cgroup/$controller$(awk -F : "\$2 ~ /(^|,)$controller(,|\$)/ { print \$3 }" /proc/self/cgroup)/distdb-$$
     mkdir -p "$group"
     [[ $controller != cpuset ]] || cp "$group"/../cpuset.{cpus,mems} "$group"
-    # By default, dozens of servers together would get only as much processor time as one process outside, even an idle-priority one.
+    # The cgroup competes with the caller's whole session as an equal, whatever "nice" says in there. Its dozens of servers need more.
     [[ $controller != cpu ]] || echo $((32 * 1024)) >"$group/cpu.shares"
     groups+=("$group")
   done
