@@ -30,6 +30,7 @@ internal sealed class LaneParts
             runtime,
             availability.DescribeQuorum,
             () => disks.IsHanging,
+            Pending.IsCommitCatchingUp,
             cluster.Send
         );
         Clock = new(storage.Folder.Node, directory, cluster.Transport, databases.Time, time);

@@ -200,6 +200,15 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         }
     }
 
+    /// <summary>Whether the commit of a write lock was last sent to an earlier leader. It then waits for this node; see rule 3.</summary>
+    public bool IsCommitCatchingUp(Guid writeLock)
+    {
+        lock (_lock)
+        {
+            return _pending.Values.Any(pending => pending.Command.Commit?.Lock == writeLock && pending.SentTerm != _leadership?.Term);
+        }
+    }
+
     /// <summary>Completes a write of this node after it has been applied.</summary>
     public void Applied(WriteId id, LogIndex index, IReadOnlyList<StatementResult> results) =>
         Complete(id, null, new WriteResult.Done(index, results));

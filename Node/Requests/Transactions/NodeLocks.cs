@@ -45,6 +45,9 @@ internal sealed class WriteLock(Guid id, LockTarget target, Deadline deadline, T
 
     /// <summary>Whether other clients were waiting for the lock when the leader last polled this node.</summary>
     public bool IsAwaited { get; set; }
+
+    /// <summary>Whether the holder waits for this node to apply entries.</summary>
+    public bool IsCatchingUp { get; set; }
 }
 
 /// <summary>
@@ -55,6 +58,7 @@ internal sealed class WriteLock(Guid id, LockTarget target, Deadline deadline, T
 /// <param name="describeQuorum">Returns an explanation for clients of which nodes are missing.</param>
 /// <param name="isDiskHanging">Returns whether this node's disk hangs. It then neither keeps nor resumes a lock: a statement that hangs
 /// cannot be interrupted, and would hold up the writers of all nodes.</param>
+/// <param name="isCommitCatchingUp">Returns whether a lock's commit went to an earlier leader, and waits for this node to catch up.</param>
 /// <param name="send">Sends a request to the leader, which may be this node.</param>
 internal sealed class NodeLocks(
     TimeSpan resendInterval,
@@ -62,6 +66,7 @@ internal sealed class NodeLocks(
     NodeRuntime runtime,
     Func<string> describeQuorum,
     Func<bool> isDiskHanging,
+    Func<Guid, bool> isCommitCatchingUp,
     Action<NodeId, LockRequest> send
 )
 {
@@ -148,10 +153,23 @@ internal sealed class NodeLocks(
         }
     }
 
+    /// <summary>Notes whether a lock's holder waits for this node to apply entries.</summary>
+    public void NoteCatchingUp(WriteLock? held, bool isCatchingUp)
+    {
+        lock (_lock)
+        {
+            held?.IsCatchingUp = isCatchingUp;
+        }
+    }
+
+    /// <summary>
+    /// Handles a reply or a poll. A poll gets no answer while the holder waits for this node, so the leader takes the lock from a slow node
+    /// as soon as from a silent one.
+    /// </summary>
     public void Receive(LockReply reply)
     {
         WriteLock? known = null;
-        var wasWaiting = false;
+        var (wasWaiting, mayKeep) = (false, reply.IsQuestion && !isDiskHanging() && !isCommitCatchingUp(reply.Lock));
         Send(() =>
         {
             if (reply.Term != _leader?.Term)
@@ -168,7 +186,7 @@ internal sealed class NodeLocks(
             wasWaiting = known.Grant is null;
             (known.IsAwaited, known.GrantedIn, known.HeardAt) = (reply.IsAwaited, reply.Term, runtime.Time.GetTimestamp());
             known.Grant ??= reply.Grant;
-            return reply.IsQuestion && !isDiskHanging() ? Message(known, LockAction.Keep) : [];
+            return mayKeep && !known.IsCatchingUp ? Message(known, LockAction.Keep) : [];
         });
         if (wasWaiting)
         {

@@ -2,6 +2,7 @@ using DistDb.Data.Core;
 using DistDb.Node.Cluster;
 using DistDb.Node.Commands;
 using DistDb.Node.Lanes.Transactions;
+using DistDb.Node.Raft;
 using DistDb.Node.Requests.Reads;
 using DistDb.Node.Requests.Transactions;
 using DistDb.Node.Transport;
@@ -141,6 +142,34 @@ public sealed class ResumptionTests
         (await commit).Should().BeOfType<WriteResult.Done>();
         await TenantCluster.DoAsync(cluster, 2, "a", Increment).WaitAsync(TimeSpan.FromSeconds(1), cluster.Time);
         (await ValuesAsync(cluster)).Should().Equal(2);
+    }
+
+    /// <summary>
+    /// Node 1 needs an entry of the new leader to repeat a commit, and also to confirm the reads of a transaction without writes.
+    /// </summary>
+    [ScenarioTheory]
+    [InlineData(Increment, true, 10)]
+    [InlineData(Increment, false, 1)]
+    [InlineData("SELECT n FROM t", true, 10)]
+    [InlineData("SELECT n FROM t", false, 0)]
+    public async Task A_commit_that_waits_for_its_node_to_catch_up_keeps_the_lock_unless_writers_wait(string sql, bool isAwaited, long n)
+    {
+        await using var cluster = await StartWithDefaultLimitsAsync();
+        using var transaction = await BeginAsync(cluster, _immediate, sql);
+        cluster.Network.Drop(letter => letter is { From: 1, To: 0 });
+        var commit = transaction.CommitAsync(_limit, default);
+
+        using (cluster.Network.Drop(letter => letter is { To: 1, Raft: AppendEntries { Entries.Count: > 0 } }))
+        {
+            await cluster.ElectAsync(2);
+            var other = isAwaited ? TenantCluster.DoAsync(cluster, 2, "a", "UPDATE t SET n = n + 10") : Task.CompletedTask;
+            await Task.Delay(TimeSpan.FromSeconds(3), cluster.Time);
+            other.IsCompletedSuccessfully.Should().BeTrue("a slow node delays other writers no longer than a silent one");
+            commit.IsCompleted.Should().BeFalse();
+        }
+
+        (((await commit) as WriteResult.NotDone)?.Failure.Code).Should().Be(isAwaited ? FailureCode.TransactionLost : null);
+        (await ValuesAsync(cluster)).Should().Equal(n);
     }
 
     [ScenarioTheory]

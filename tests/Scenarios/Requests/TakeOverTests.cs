@@ -2,7 +2,9 @@ using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Lanes.Transactions;
+using DistDb.Node.Raft;
 using DistDb.Node.Requests.Transactions;
+using DistDb.Node.Transport;
 using DistDb.Tests.Support;
 using static DistDb.Tests.Scenarios.Lanes.LeadershipWindowTests;
 using static DistDb.Tests.Scenarios.Lanes.LockContentionTests;
@@ -121,6 +123,29 @@ public sealed class TakeOverTests
 
         Done(await resumed.CommitAsync(_limit, default));
         (await cluster.TokensAsync(2)).Distinct().Should().ContainSingle();
+    }
+
+    [Scenario]
+    public async Task A_claim_on_a_node_that_is_behind_delays_other_writers_no_longer_than_a_silent_node()
+    {
+        await using var cluster = await StartAsync();
+        Task<(Transaction Transaction, Failure? Failure)> claim;
+        using (cluster.Network.Drop(letter => letter is { To: 2, Raft: AppendEntries { Entries.Count: > 0 } }))
+        {
+            Done(await cluster.InsertAsync(0, "missed"));
+            var kept = Keep(await BeginAsync(cluster[1], _immediate, Append));
+            cluster.Network.Drop(letter => letter is { From: 1, Message: LockRequest });
+            var waiting = cluster.InsertAsync(0, "waited");
+            await Task.Delay(TimeSpan.FromMilliseconds(400), cluster.Time);
+
+            claim = TryResumeAsync(cluster, 2, kept);
+            await Task.Delay(TimeSpan.FromSeconds(3), cluster.Time);
+
+            waiting.IsCompletedSuccessfully.Should().BeTrue();
+        }
+
+        (await claim).Failure!.Code.Should().Be(FailureCode.TransactionLost);
+        (await cluster.TokensAsync(0, isStrong: true)).Should().Equal("missed", "waited");
     }
 
     [Scenario]
