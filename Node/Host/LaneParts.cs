@@ -30,7 +30,7 @@ internal sealed class LaneParts
             runtime,
             availability.DescribeQuorum,
             () => disks.IsHanging,
-            Pending.IsCommitCatchingUp,
+            (held, grant) => storage.Position.AppliedOf(held.Target.Database) < grant.Position || Pending.IsCommitCatchingUp(held.Id),
             cluster.Send
         );
         Clock = new(storage.Folder.Node, directory, cluster.Transport, databases.Time, time);

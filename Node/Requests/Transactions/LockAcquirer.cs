@@ -57,10 +57,8 @@ internal sealed class LockAcquirer(
             // A claim cannot be repeated, so a claiming transaction keeps the lock while this node catches up.
             var grant = wanted.Grant!;
             var holdsUntil = isClaim ? behindUntil : behindUntil.Earlier(time.DeadlineAfter(_catchUpMax));
-            locks.NoteCatchingUp(wanted, isCatchingUp: true);
             if (await ReachAsync(grant.Position, holdsUntil) && (isClaim || databases.PositionOf(database) <= grant.Position.Value))
             {
-                locks.NoteCatchingUp(wanted, isCatchingUp: false);
                 return (grant, null);
             }
 

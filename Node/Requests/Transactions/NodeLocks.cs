@@ -46,8 +46,8 @@ internal sealed class WriteLock(Guid id, LockTarget target, Deadline deadline, T
     /// <summary>Whether other clients were waiting for the lock when the leader last polled this node.</summary>
     public bool IsAwaited { get; set; }
 
-    /// <summary>Whether the holder waits for this node to apply entries.</summary>
-    public bool IsCatchingUp { get; set; }
+    /// <summary>Whether the holder has finished without writes, and only waits for this node to catch up.</summary>
+    public bool IsConfirming { get; set; }
 }
 
 /// <summary>
@@ -58,7 +58,7 @@ internal sealed class WriteLock(Guid id, LockTarget target, Deadline deadline, T
 /// <param name="describeQuorum">Returns an explanation for clients of which nodes are missing.</param>
 /// <param name="isDiskHanging">Returns whether this node's disk hangs. It then neither keeps nor resumes a lock: a statement that hangs
 /// cannot be interrupted, and would hold up the writers of all nodes.</param>
-/// <param name="isCommitCatchingUp">Returns whether a lock's commit went to an earlier leader, and waits for this node to catch up.</param>
+/// <param name="isBehind">Returns whether this node must apply more entries before a lock's holder can use a grant, or commit.</param>
 /// <param name="send">Sends a request to the leader, which may be this node.</param>
 internal sealed class NodeLocks(
     TimeSpan resendInterval,
@@ -66,7 +66,7 @@ internal sealed class NodeLocks(
     NodeRuntime runtime,
     Func<string> describeQuorum,
     Func<bool> isDiskHanging,
-    Func<Guid, bool> isCommitCatchingUp,
+    Func<WriteLock, LockGrant, bool> isBehind,
     Action<NodeId, LockRequest> send
 )
 {
@@ -153,23 +153,19 @@ internal sealed class NodeLocks(
         }
     }
 
-    /// <summary>Notes whether a lock's holder waits for this node to apply entries.</summary>
-    public void NoteCatchingUp(WriteLock? held, bool isCatchingUp)
+    /// <summary>Sets <see cref="WriteLock.IsConfirming"/>.</summary>
+    public void NoteConfirming(WriteLock held)
     {
         lock (_lock)
         {
-            held?.IsCatchingUp = isCatchingUp;
+            held.IsConfirming = true;
         }
     }
 
-    /// <summary>
-    /// Handles a reply or a poll. A poll gets no answer while the holder waits for this node, so the leader takes the lock from a slow node
-    /// as soon as from a silent one.
-    /// </summary>
     public void Receive(LockReply reply)
     {
         WriteLock? known = null;
-        var (wasWaiting, mayKeep) = (false, reply.IsQuestion && !isDiskHanging() && !isCommitCatchingUp(reply.Lock));
+        var (wasWaiting, mayKeep) = (false, reply.IsQuestion && !isDiskHanging() && !DelaysOthers(reply));
         Send(() =>
         {
             if (reply.Term != _leader?.Term)
@@ -186,7 +182,7 @@ internal sealed class NodeLocks(
             wasWaiting = known.Grant is null;
             (known.IsAwaited, known.GrantedIn, known.HeardAt) = (reply.IsAwaited, reply.Term, runtime.Time.GetTimestamp());
             known.Grant ??= reply.Grant;
-            return mayKeep && !known.IsCatchingUp ? Message(known, LockAction.Keep) : [];
+            return mayKeep ? Message(known, LockAction.Keep) : [];
         });
         if (wasWaiting)
         {
@@ -221,6 +217,21 @@ internal sealed class NodeLocks(
 
     /// <summary>Ends all waits, once the node is stopping.</summary>
     public void Stop() => EndWaiting(_ => true);
+
+    /// <summary>
+    /// Whether other writers wait for a holder that itself waits for this node. The poll then gets no answer, so the leader takes the lock
+    /// from a slow node as soon as from a silent one.
+    /// </summary>
+    private bool DelaysOthers(LockReply poll)
+    {
+        WriteLock? held;
+        lock (_lock)
+        {
+            held = poll.IsAwaited ? _all.GetValueOrDefault(poll.Lock) : null;
+        }
+
+        return held is not null && (held.IsConfirming || (poll.Grant is { } grant && isBehind(held, grant)));
+    }
 
     private void EndWaiting(Func<WriteLock, bool> which)
     {

@@ -603,7 +603,10 @@ internal sealed class Transaction(
     /// <summary>Ends a transaction without writes, which needs no entry.</summary>
     private async Task<WriteResult> ConfirmReadsAsync(TimeSpan limit, CancellationToken cancellationToken)
     {
-        locks.NoteCatchingUp(_held.WriteLock, isCatchingUp: true);
+        if (_held.WriteLock is { } held)
+        {
+            locks.NoteConfirming(held);
+        }
 
         // The lock may have been lost without a notice, but the client was promised that no other client writes while it holds the lock.
         var failure = !Journal.IsPinned

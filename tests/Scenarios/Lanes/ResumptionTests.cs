@@ -172,6 +172,28 @@ public sealed class ResumptionTests
         (await ValuesAsync(cluster)).Should().Equal(n);
     }
 
+    [Scenario]
+    public async Task An_overtaken_holder_does_not_keep_the_lock_while_its_node_lacks_the_other_write()
+    {
+        await using var cluster = await StartWithDefaultLimitsAsync();
+        using var transaction = await BeginAsync(cluster, _immediate with { Duration = TimeSpan.FromMinutes(5) }, Increment);
+        using (cluster.Network.Drop(letter => letter is { To: 1, Raft: AppendEntries { Entries.Count: > 0 } }))
+        {
+            using (cluster.Network.Drop(letter => letter.Message is LockRequest))
+            {
+                await cluster.ElectAsync(2);
+                await TenantCluster.DoAsync(cluster, 2, "a", "UPDATE t SET n = 5");
+            }
+
+            await Task.Delay(TimeSpan.FromSeconds(1), cluster.Time);
+            transaction.KeepAlive();
+            await TenantCluster.DoAsync(cluster, 2, "a", "UPDATE t SET n = 10").WaitAsync(TimeSpan.FromSeconds(2.3), cluster.Time);
+        }
+
+        (await transaction.CommitAsync(_limit, default)).Should().BeOfType<WriteResult.NotDone>();
+        (await ValuesAsync(cluster)).Should().Equal(10);
+    }
+
     [ScenarioTheory]
     [InlineData("write", "was written in the meantime")]
     [InlineData("restore", "dropped or replaced")]

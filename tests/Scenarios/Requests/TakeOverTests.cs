@@ -149,6 +149,29 @@ public sealed class TakeOverTests
     }
 
     [Scenario]
+    public async Task A_claim_keeps_the_lock_if_its_node_has_caught_up_before_a_writer_arrives()
+    {
+        await using var cluster = await StartAsync();
+        Task<Transaction> claim;
+        using (cluster.Network.Drop(letter => letter is { To: 2, Raft: AppendEntries { Entries.Count: > 0 } }))
+        {
+            Done(await cluster.InsertAsync(0, "missed"));
+            var kept = Keep(await BeginAsync(cluster[1], _immediate, Append));
+            await cluster.CrashAsync(1);
+            claim = ResumeAsync(cluster, 2, kept);
+            await Task.Delay(TimeSpan.FromSeconds(3.3), cluster.Time);
+        }
+
+        using var transaction = await claim;
+        var waiting = cluster.InsertAsync(0, "waited");
+        await Task.Delay(TimeSpan.FromSeconds(0.2), cluster.Time);
+
+        Done(await transaction.CommitAsync(_limit, default));
+        Done(await waiting);
+        (await cluster.TokensAsync(0, isStrong: true)).Should().Equal("1", "missed", "waited");
+    }
+
+    [Scenario]
     public async Task A_ticket_does_not_make_its_transaction_younger()
     {
         await using var cluster = await StartAsync();
