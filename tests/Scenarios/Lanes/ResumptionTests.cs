@@ -159,6 +159,8 @@ public sealed class ResumptionTests
         cluster.Network.Drop(letter => letter is { From: 1, To: 0 });
         var commit = transaction.CommitAsync(_limit, default);
 
+        // With a read index from before the other write, node 1 could rightly confirm the reads just before it applies that write.
+        using (cluster.Network.Drop(letter => letter is { From: 1, Raft: ReadIndexRequest } && isAwaited))
         using (cluster.Network.Drop(letter => letter is { To: 1, Raft: AppendEntries { Entries.Count: > 0 } }))
         {
             await cluster.ElectAsync(2);
