@@ -18,7 +18,7 @@ mutate marked-file-counts 12 Repair/Integrity/ComparisonTally.cs 'MarkOf(voter) 
 mutate alarm-allows-writes 10 Cluster/Authority.cs '?? CheckAlarm(database);' '?? (BUG ? null : CheckAlarm(database));'
 mutate mark-is-trouble 7 Cluster/Health/FileHealth.cs ': !CanRead ? 2' ': !(BUG ? CanServe : CanRead) ? 2'
 mutate template-not-confirmed 1 Backups/DatabaseBackups.cs 'failure ??= await sources' 'if (!BUG) @'
-mutate move-not-confirmed 12 ../Master/DatabaseMoves.cs 'await confirming ?? await writing' 'BUG ? await writing : @'
+mutate move-not-confirmed 29 ../Master/DatabaseMoves.cs 'await confirming ?? await writing' 'BUG ? await writing : @'
 
 # Broken promises of members, disks, readiness and retries.
 mutate founder-does-not-listen 8 Cluster/Members/FormationWatch.cs '&& !cluster.HasNewSecret' '@ && !BUG'
@@ -26,13 +26,13 @@ mutate hanging-disk-leads 1 Machine/Disk/DiskWatch.cs 'bool IsHanging =>' '@ BUG
 mutate ready-without-vote 1 Requests/Readiness/NodeReadiness.cs '&& !availability.AwaitsVote' '&& (BUG || !availability.AwaitsVote)'
 mutate ready-while-behind 0 Requests/Readiness/NodeReadiness.cs '&& trips.AreInTime;' '&& (BUG || trips.AreInTime);'
 mutate read-joins-round 1 Cluster/Consensus/ReadIndexBatcher.cs '(waiter, _round + 1,' '(waiter, BUG ? _round : _round + 1,'
-mutate refusal-without-tombstone 5 ../Clients/Data/Routing/Cluster.cs 'await AttemptAsync(KeyTombstone(' 'if (!BUG) @'
+mutate refusal-without-tombstone 47 ../Clients/Data/Routing/Cluster.cs 'await AttemptAsync(KeyTombstone(' 'if (!BUG) @'
 mutate failed-key-unused 1 Api/Hrana/StreamKeys.cs 'key is not null && _keys' '!BUG && @'
 mutate page-not-checked 26 Engine/Native/CountedVfs.cs 'return isUnwritten ||' '@ BUG ||'
 
 # Broken rules of leases.
 lease=Cluster/Consensus/ReadLease.cs
-mutate lease-counts-from-answer 0 $lease 'new(askedAt +' 'new((BUG ? runtime.Uptime : askedAt) +'
+mutate lease-counts-from-answer 3 $lease 'new(askedAt +' 'new((BUG ? runtime.Uptime : askedAt) +'
 mutate lease-of-earlier-round 2 Cluster/Consensus/ReadIndexBatcher.cs ' && confirmed.Context == _round' \
   ' && (BUG || confirmed.Context == _round)'
 mutate lease-not-held 0 Raft/LeaseHolders.cs 'limit = LogIndex.Min(limit, match);' 'if (!BUG) @'
@@ -41,7 +41,7 @@ mutate lease-ignores-confirmed 0 $lease 'Interlocked.Read(ref _confirmed)' '(BUG
 mutate lease-of-earlier-term 0 Raft/LeaseHolders.cs 'now < earlierEndAt' '!BUG && @'
 mutate lease-of-removed-node 2 Raft/LeaseHolders.cs 'now < holder.HeldUntil' \
   '@ && (!BUG || progress.GetValueOrDefault(id) is { RemovedAt: null })'
-mutate lease-pauses-in-sleep 5 $lease 'runtime.Uptime < grant' '(BUG ? runtime.Time.GetElapsedTime(0) : runtime.Uptime) < grant'
+mutate lease-pauses-in-sleep 9 $lease 'runtime.Uptime < grant' '(BUG ? runtime.Time.GetElapsedTime(0) : runtime.Uptime) < grant'
 
 # Broken rules for one of two voters that reads alone.
 mutate pair-ignores-received 7 Raft/RaftNode.Reads.cs 'LogIndex.Max(LastReceived,' 'LogIndex.Max(BUG ? default : LastReceived,'
@@ -51,8 +51,8 @@ mutate change-not-announced 1 Raft/MembershipRules.cs '!before.AnnouncesChange' 
 
 # Broken rules of ids.
 mutate outdated-number-executed 0 Database/Writes/IdempotencyStore.cs 'number > last ||' '(BUG && number < last) || @'
-mutate jump-expires-ids 41 Lanes/EntryClock.cs 'Math.Abs(nextMs - tickMs - _steadyOffsetMs)' '!BUG && @'
-mutate lag-of-ids-not-stored 41 Database/Writes/IdempotencyStore.cs 'if (clock.HasNewLag' '@ && !BUG'
+mutate jump-expires-ids 130 Lanes/EntryClock.cs 'Math.Abs(nextMs - tickMs - _steadyOffsetMs)' '!BUG && @'
+mutate lag-of-ids-not-stored 239 Database/Writes/IdempotencyStore.cs 'if (clock.HasNewLag' '@ && !BUG'
 
 # Broken rules of the journal and the commit.
 transactions=Requests/Transactions
@@ -104,7 +104,7 @@ scheduler=Lanes/WriteScheduler.cs
 mutate read-misses-deferred 0 $scheduler 'return deferral is { IsLate' 'return !BUG && deferral is { IsLate'
 mutate subscriber-is-deferred 0 $scheduler '!_host.HasSubscribers(lane)' '(BUG || @)'
 mutate own-write-is-deferred 0 $scheduler '!_pending.HasWritesTo(lane)' '(BUG || @)' '&& _pending.HasWritesTo(name)' '@ && !BUG'
-mutate deferral-outlasts-pause 8 Lanes/Deferral.cs '|| !traffic.IsBusy' '@ && !BUG'
+mutate deferral-outlasts-pause 11 Lanes/Deferral.cs '|| !traffic.IsBusy' '@ && !BUG'
 mutate deferred-entries-lag 0 Lanes/Deferral.cs 'bool IsLate =>' '@ BUG ||'
 mutate closed-database-not-synced 0 Database/DatabaseSet.cs 'using var lease = _databases.LeaseToSync(name);' \
   'if (BUG && !HasOpen(name)) return; @'
